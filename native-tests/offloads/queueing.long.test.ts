@@ -1,6 +1,7 @@
 // A bulk flow keeps only a short queue in front of a slow link, on each kind of network and with each setting.
 import { useLab } from '../harness/lab.ts'
 import { CLIENT_ADDRESS } from '../harness/underlay.ts'
+import { until } from '../harness/wait.ts'
 import { restartWith } from './plane-settings.ts'
 import { BACKLOG_BYTES_MAX, checkQueueing, pathOf, setUp, TOOLS, transfer } from './queueing-lab.ts'
 
@@ -26,6 +27,20 @@ lab.test('a kernel VTEP as the peer', async t => {
     ip address add 10.1.0.200/24 dev vx0`)
   await checkQueueing(t, lab, { from: 'node1/plain1', to: 'client', address: '10.1.0.200' })
   await transfer(t, lab, { ...pathOf('plain', 2, 1), from: 'client' })
+})
+
+lab.test('doctor names a task whose datagrams exceed the link', async t => {
+  const { from, address } = pathOf('plain', 1, 2)
+  const flood = lab.start(from, 'python3', '-c', `import socket, time
+udp = socket.socket(type=socket.SOCK_DGRAM)
+while True:
+    for _ in range(100): udp.sendto(bytes(1200), ('${address}', 9))
+    time.sleep(0.005)`)
+  const report = (): Promise<string> => lab.sh('node1', 'tapmesh doctor || true')
+  await until('doctor reports the drops', async () => (await report()).includes('queueing dropped'))
+  t.match(await report(), /queueing\s+dropped\s+[\d,]+\s+datagrams\s+of\s+task\s+plain1\s/)
+  await flood.stop()
+  await until('the report ends', async () => !(await report()).includes('queueing dropped'))
 })
 
 lab.test('two workers', async t => {
