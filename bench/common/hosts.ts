@@ -135,7 +135,7 @@ async function delayReplies(pair: Hosts['pair'], holders: ChildProcess[], delayM
   await connectByCable(pair, holders, 2 * delayMs, 'detour')
   // With the address of eth1, the TAP does not take the frames for another host's.
   const divert = (hook: string, from: string, to: string): string[] => ['sh', '-ec', `
-    ip link set detour address $(cat /sys/class/net/${UNDERLAY_DEVICE}/address) txqueuelen 10000 up
+    ip link set dev detour address $(cat /sys/class/net/${UNDERLAY_DEVICE}/address) txqueuelen 10000 up
     tc qdisc add dev ${from} clsact
     tc filter add dev ${from} ${hook} u32 match u32 0 0 action mirred ${hook} redirect dev ${to}`]
   await pair[0].run(divert('ingress', 'detour', UNDERLAY_DEVICE))

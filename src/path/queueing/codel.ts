@@ -9,7 +9,7 @@ export const MS_MASK = 0x3fff_ffff
 const SIGNALS_MAX = 255
 const ROOT_SCALE = 1024
 /** By the number of signals so far: its square root, times ROOT_SCALE. */
-const ROOTS = Int32Array.from({ length: SIGNALS_MAX + 1 }, makeRoot)
+const ROOTS = makeRoots()
 /** Congestion that returns within this many intervals continues at half the earlier count. */
 const MEMORY_INTERVALS = 16
 
@@ -24,8 +24,8 @@ const IS_SIGNALING = 4
 const INTERVAL_MS = 5
 const WORDS = 6
 
-function makeRoot(_: unknown, signals: number): number {
-  return Math.round(ROOT_SCALE * Math.sqrt(signals || 1))
+function makeRoots(): Int32Array {
+  return Int32Array.from({ length: SIGNALS_MAX + 1 }, (_, signals) => Math.round(ROOT_SCALE * Math.sqrt(signals || 1)))
 }
 
 export function elapsedMs(sinceMs: number, nowMs: number): number {

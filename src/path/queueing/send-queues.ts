@@ -15,7 +15,7 @@ export const TARGET_BYTES_MIN = 48 << 10
 export const ROUND_TRIP_MS_MAX = 400
 /** What datagrams may keep queued above the target: about the default send buffer of a UDP socket. */
 export const DATAGRAM_BYTES = 256 << 10
-/** Datagrams may exceed their limit n-fold for an n-th of this time. */
+/** Datagrams may queue k times their limit for 1/k of this time. */
 export const BURST_MS = 1000
 /** The socket of all owners for which no other is free. */
 export const SHARED_SOCKET = BULK_SENDERS - 1
@@ -30,7 +30,7 @@ const REACTION_ROUND_TRIPS = 4
  * The target in 256ths of the round trip, by the number of queues. One CUBIC flow keeps a link full if about 3/8 of a
  * round trip is queued when it is signaled, and n flows need 1/√n of that.
  */
-const TARGET_PARTS = Int32Array.from({ length: BULK_SENDERS + 1 }, makeTargetPart)
+const TARGET_PARTS = makeTargetParts()
 /** A socket's rate is measured over this time. */
 const WINDOW_MS = 64
 /** A frame that is still charged to its socket after this time shows that the link has a queue. */
@@ -44,8 +44,8 @@ const RESERVED_SOCKETS = 3
 /** Whole milliseconds, by the peer's address as the tables store it. Nearby and unmeasured peers are absent. */
 export type RoundTrips = ReadonlyMap<number, number>
 
-function makeTargetPart(_: unknown, queues: number): number {
-  return Math.round(96 / Math.sqrt(queues))
+function makeTargetParts(): Int32Array {
+  return Int32Array.from({ length: BULK_SENDERS + 1 }, (_, queues) => Math.round(96 / Math.sqrt(queues || 1)))
 }
 
 class SendQueue {
@@ -79,7 +79,7 @@ export class SendQueues implements Backlogs {
 
   /**
    * Chooses the socket of a bulk flow: a free one, or else the next one of the same owner. Flows that share a socket
-   * answer for each other's queue, so TCP shares one only with TCP to the same peer, and datagrams only with those of
+   * are charged for each other's queue, so TCP shares one only with TCP to the same peer, and datagrams only with those of
    * the same task.
    */
   assign(peer: number, source: number, nowMs: number): number {
