@@ -75,7 +75,10 @@ export async function pingMs([from, to]: Pair, seconds: number): Promise<number>
   return median(Array.from({ length: count }, (_, n) => times[n] ?? Infinity))
 }
 
-export async function sendVideo([from, to]: Pair, { keyFrameBytes, mbits }: Video, seconds: number): Promise<Readings> {
+export async function sendVideo([from, to]: Pair, { keyFrameBytes, mbits }: Video,
+  maxSeconds: number): Promise<Readings> {
+  // It must end before the streams do, or a sender that was held back would catch up on the empty link.
+  const seconds = maxSeconds - 0.5
   const program = ['python3', join(import.meta.dirname, 'datagrams.py')]
   const receiver = to.host.spawn([...program, 'receive'], to.netns)
   const closed = once(receiver, 'close')
