@@ -30,7 +30,7 @@ export const DROPS_ZH: DropTexts = {
   to_itself: drop('目的 MAC 地址是发送方自身', '用 `ip neigh` 检查任务的邻居表。'),
   ecn_congestion: drop('外层报头带有拥塞标记（CE），但内层数据包不支持 ECN', 'RFC 6040 要求丢弃此类数据包。请检查底层网络是否拥塞。'),
   congestion: drop('大流量连接的发送速率超过了链路或转发线程的能力',
-    '这在传输中是正常的：发送方会减速，其他连接保持低延迟。使用 ECN 的连接只会被标记。`plane.queueing: false` 可关闭此功能。'),
+    '这在传输中是正常的：发送方会减速，其他连接保持低延迟。使用 ECN 的连接只会被标记。对于数据报，`tapmesh doctor` 会指出发送方。`plane.queueing: false` 可关闭此功能。'),
   tap_full: drop('任务的接收队列已满', '任务读取过慢，请检查其负载。'),
   tap_down: drop('任务的 TAP 设备已关闭或被删除', '任务停止时短暂出现属正常现象，否则请在任务中用 `ip link` 检查网卡。'),
   underlay_full: drop('底层网络的发送缓冲区或设备队列已满', '节点的发送速率超过了设备或流量整形的上限。请运行 `tc -s qdisc show`。'),
