@@ -100,9 +100,9 @@ test('the last segment of a message is never dropped', t => {
 for (const [name, frames, tos] of [['in batches', 8, 0], ['by the flow cache', 1, 0], ['with ECN', 8, ECN_ECT_0]]) {
   test(`UDP that ignores signals keeps a bounded queue and a full link: ${name}`, t => {
     const { near, queuedBytes, send, sent } = linkLab(725 * frames)
-    send(1500, ...Array(frames).fill(datagram(1400, { tos })))
+    send(3000, ...Array(frames).fill(datagram(1400, { tos })))
     t.true(queuedBytes() < 1.3 * (DATAGRAM_BYTES + TARGET_BYTES_MIN))
-    t.true(sent.length >= 749 * frames)
+    t.true(sent.length >= 1499 * frames)
     t.is(near.count('flow_cache.hits') > 0, frames === 1)
   })
 }
@@ -114,7 +114,7 @@ test('a fast flood is bounded sooner than a slow one', t => {
     for (; near.drops().congestion === undefined; ms++) send(1, ...Array(frames).fill(datagram(1400)))
     return ms
   }
-  t.true(firstDropMs(20) < 150)
+  t.true(firstDropMs(20) < 200)
   t.true(firstDropMs(4) < 600)
 })
 
@@ -126,6 +126,17 @@ test('key frames that take 0.4 s to leave a slow link pass whole', t => {
     send(34)
   }
   t.deepEqual([near.drops(), sent.length], [{}, 4 * 372 + 196 * 6])
+})
+
+test('so do key frames whose queue lasts almost until the next one', t => {
+  const { near, send, sent } = linkLab(1250)
+  for (let frame = 0; frame < 200; frame++) {
+    if (frame % 50 === 0) send(10, ...Array(62).fill(datagram(1400)))
+    else send(10, datagram(1400), datagram(1400))
+    send(30)
+  }
+  send(200)
+  t.deepEqual([near.drops(), sent.length], [{}, 4 * 620 + 196 * 20])
 })
 
 test('datagrams lose nothing for the queue of TCP streams, however long it is', t => {

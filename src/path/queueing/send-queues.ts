@@ -15,8 +15,8 @@ export const TARGET_BYTES_MIN = 48 << 10
 export const ROUND_TRIP_MS_MAX = 400
 /** What datagrams may keep queued above the target: about the default send buffer of a UDP socket. */
 export const DATAGRAM_BYTES = 256 << 10
-/** Datagrams may queue k times their limit for 1/k of this time. */
-export const BURST_MS = 1000
+/** Datagrams may queue k times their limit for 1/k of this time, which is the usual distance of two key frames. */
+export const BURST_MS = 2000
 /** The socket of all owners for which no other is free. */
 export const SHARED_SOCKET = BULK_SENDERS - 1
 /** The `source` of all TCP flows. That of other flows stands for their task, and is not negative. */
