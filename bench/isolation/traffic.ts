@@ -34,6 +34,8 @@ const IPERF_PORT = '5201'
 const INTERVAL_SECONDS = 0.5
 const PINGS_PER_SECOND = 50
 const MARGIN_MS = 30_000
+/** So many streams connect in a negligible time. */
+const STREAMS_AT_ONCE = 8
 
 export async function startReceiver([, to]: Pair): Promise<void> {
   await to.host.start(['iperf3', '--server', '--json', '--interval', String(INTERVAL_SECONDS)], to.netns)
@@ -48,11 +50,21 @@ export async function beside([from, to]: Pair, { control = 'cubic', count, leadS
       await to.host.run(['ss', '-Htn', 'state', 'listening', 'state', 'established', 'sport', IPERF_PORT], to.netns),
     )
   await waitUntil(isIdle, MARGIN_MS, 'the iperf3 server')
+  // iperf3 opens its streams one after another, and sends only when it has them all.
+  const isConnected = async (): Promise<boolean> => {
+    const sockets = await from.host.run(['ss', '-Htn', 'state', 'established', 'dport', IPERF_PORT], from.netns)
+    return sockets.trim().split('\n').length > count
+  }
+  const probeLater = async (): Promise<Readings> => {
+    if (count > STREAMS_AT_ONCE) await waitUntil(isConnected, MARGIN_MS, 'the streams')
+    await sleep(leadSeconds * 1000)
+    return probe(seconds - leadSeconds)
+  }
   const [output, readings] = await Promise.all([
     from.host.run(['iperf3', '--json', '--get-server-output', '-i0', '-C', control, '-c', to.address, `-P${count}`,
       `-t${seconds}`],
       from.netns, seconds * 1000 + MARGIN_MS),
-    sleep(leadSeconds * 1000).then(() => probe(seconds - leadSeconds)),
+    probeLater(),
   ])
   const { end, error, server_output_json: server, start } = JSON.parse(output) as IperfReport
   if (error !== undefined) throw new BenchError(`iperf3: ${error}`)
