@@ -132,7 +132,7 @@ await runCommand({
     void process.stdout.write([...lines, '', ...conditions, ''].join('\n'))
   if (mixes !== null) {
     const outcomes = mixes.flatMap(mix =>
-      results.filter(({ row }) => row === mix)
+      results.filter(({ row }) => row.key === mix.key)
         .map(({ turns }) => ({ mix, tapmesh: turns.get(subjects[0]!)![0]!, kernel: turns.get(kernel)![0]! }))
     )
     print(mixLines(outcomes))
