@@ -279,11 +279,21 @@ t.test('down leaves nothing', async t => {
   t.equal((await lab('status')).code, 1)
 })
 
+t.test('99 hosts have their own addresses, and reach each other without learning neighbors', async t => {
+  t.teardown(() => lab('down'))
+  t.match(await lab('up', '--nodes', '99', '--bare', '--no-daemon', '--nat', '2'), { code: 0, stderr: /^$/ })
+  for (const target of ['node1', 'node2', 'node12', '192.168.56.122', '192.168.56.1', '198.51.100.8']) {
+    t.equal((await ping('node99', target)).code, 0, target)
+  }
+  const { stdout } = await run('node99', 'ip', '-4', 'neighbor', 'show', 'nud', 'permanent')
+  t.equal(new Set(stdout.match(/lladdr \S+/g)).size, 98)
+})
+
 t.test('bad input gets one line that names the thing', async t => {
   const rows: [words: string[], code: number, says: string][] = [
     [['dance'], 2, 'unknown command "dance"'],
     [['up', '--fast'], 2, 'unknown option "--fast"'],
-    [['up', '--nodes', '10'], 2, '--nodes 10'],
+    [['up', '--nodes', '100'], 2, '--nodes 100'],
     [['up', '--nodes'], 2, 'needs a value'],
     [['up', '--name', 'Two Words'], 2, '"Two Words"'],
     [['up', '--name', 'ninechars'], 2, '"ninechars"'],
