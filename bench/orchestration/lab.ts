@@ -1,4 +1,4 @@
-// One lab of six nodes, in which three run Docker Engine and three run tapmesh.
+// The namespace lab of a benchmark.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exec } from '../../src/base/exec.ts'
@@ -27,7 +27,16 @@ export class Lab {
     return parseInt(readFileSync(`/run/tapmesh-lab/${this.#name}/${node}/init`, 'utf8'))
   }
 
+  logOf(node: string): string {
+    return readFileSync(`/run/tapmesh-lab/${this.#name}/${node}/daemon.log`, 'utf8')
+  }
+
   async setCable(node: string, state: 'up' | 'down'): Promise<void> {
-    await run(['nsenter', '--target', String(this.pidOf()), '--net', 'ip', 'link', 'set', 'dev', node, state])
+    await this.link('set', 'dev', node, state)
+  }
+
+  /** Runs `ip link` among the switches, whose ports have the names of the nodes. */
+  async link(...words: string[]): Promise<void> {
+    await run(['nsenter', '--target', String(this.pidOf()), '--net', 'ip', 'link', ...words])
   }
 }
