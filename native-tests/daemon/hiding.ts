@@ -4,7 +4,7 @@ import type { Lab } from '../harness/lab.ts'
 import { Features } from './features.ts'
 
 export const NFT = '/usr/sbin/nft'
-export const TOOLS = ['docker', 'podman', 'crun', 'tini-static', 'busybox', 'python3', 'ping', 'curl']
+export const TOOLS = ['docker', 'podman', 'crun', 'skopeo', 'tini-static', 'busybox', 'python3', 'ping', 'curl']
 
 export const featuresOf = (lab: Lab): Features => new Features((host, script) => lab.run(host, 'bash', '-c', script))
 

@@ -25,6 +25,7 @@ const HIDDEN_PROGRAMS: Record<keyof typeof PROGRAMS, Absent & { path: string }> 
   'ip': { path: program('ip'), named: /apt install iproute2/, stopped: ['capture'] }, // the test of capture runs ip
   'podman': { path: program('podman'), named: /apt install podman/, refused: ['images'], stopped: CONTAINERS },
   'crun': { path: program('crun'), named: /apt install crun/, refused: CONTAINERS, stopped: ['images'] }, // podman needs crun or another runtime for every command
+  'skopeo': { path: program('skopeo'), named: /apt install skopeo/ },
   'tini-static': { path: program('tini-static'), named: /apt install tini-static/, refused: ['init'] },
   'libpcap': { path: '/usr/lib/*/libpcap.so.0.8', named: /libpcap is not installed.*apt install libpcap0\.8/s,
     refused: ['capture'] },

@@ -42,6 +42,8 @@ export const PROGRAMS = {
     without: '`tapmesh report` omits the interfaces and routes of the host' },
   'podman': { programs: ['podman'], ...packaged('podman'), without: 'images cannot be pulled, loaded or run' },
   'crun': { programs: ['crun'], ...packaged('crun'), without: 'containers cannot start' },
+  'skopeo': { programs: ['skopeo'], ...packaged('skopeo'),
+    without: 'a manager pulls an image to find its digest for a Docker client' },
   'tini-static': { programs: ['tini-static'], ...packaged('tini-static'), arch: null,
     formerly: { in: 'tini', before: '0.19.0-5' }, without: 'tasks with `--init` cannot start' },
   'libpcap': { programs: ['libpcap'], ...packaged('libpcap'), debian: 'libpcap0.8',
