@@ -27,6 +27,7 @@ import { REMOVE_MS_MAX } from '../../../src/kernel/process/remove-tree.ts'
 import { IMAGE_TRANSFERS_MAX } from '../../../src/daemon/runtime/images/archives.ts'
 import { HEALTH_TIME_MS_MAX, IMAGE_SHOWN_BYTES_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
+import { LOOKUPS_AT_ONCE } from '../../../src/daemon/runtime/images/manifests.ts'
 import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/runtime/images/podman.ts'
 import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/runtime/images/stored-documents.ts'
 import { ROUND_TASKS_MAX } from '../../../src/daemon/reconcile.ts'
@@ -106,6 +107,7 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Manifest or configuration of an image', bytes(DOCUMENT_BYTES_MAX), 'It is not read.'],
   ['File system for `images` in `paths.state`', 'any except overlayfs', ERROR],
   ['Concurrent pulls on a node', count(PULLS_AT_ONCE), 'The others wait.'],
+  ['Concurrent requests for a digest on a node', count(LOOKUPS_AT_ONCE), 'The others wait.'],
   ['Duration of a pull', `${duration(PULL_MS_MAX)}, in ${count(PULL_TRIES_MAX)} attempts`,
     '`No such image`, with the cause.'],
   ['Unresponsive registry', `${duration(SILENT_MS_MAX)}; ${duration(SILENT_BESIDE_MS_MAX)} during other pulls`,

@@ -4,8 +4,10 @@ import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { FEATURES } from '../../cluster/features/level.ts'
 import { fullName, scopeOf } from '../../cluster/secrets/registry-logins.ts'
-import { checkImageName, digestOf, familiarName, repositoryOf, withTag } from '../../cluster/services/spec/image-names.ts'
-import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
+import {
+  checkImageName, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
+} from '../../cluster/services/spec/image-names.ts'
+import type { PinnedImage, ResolvedImage } from '../../daemon/runtime/images/images.ts'
 import type { Auths } from '../../daemon/runtime/images/logins.ts'
 import { decode } from './body.ts'
 import { DockerError } from './errors.ts'
@@ -19,9 +21,9 @@ const authConfig = z.object({ username: field, password: field, auth: field, ide
 const resolvedOn = new WeakMap<Socket, PinnedImage>()
 
 export const DISTRIBUTION_ROUTES: readonly Route[] = [
-  // It pulls the image, so it does not only read.
+  // It uses the logins of the cluster and may pull the image, so it does not only read.
   { method: 'GET', path: '/distribution/*name/json', reads: false, slow: true,
-    summary: 'Get the digest of an image, by pulling it', handle: inspectDistribution },
+    summary: 'Get the digest and platforms of an image from its registry', handle: inspectDistribution },
   { method: 'POST', path: '/auth', reads: false, slow: true, summary: 'Check registry credentials, without storing them',
     handle: checkLogin },
 ]
@@ -46,17 +48,26 @@ export function authsOf(context: Context, image: string): Auths | 'token' | unde
   return { [loginScope(image)]: { auth: Buffer.from(`${login.username}:${login.password}`).toString('base64') } }
 }
 
-/** Without platforms, because podman fetches only this node's. Clients would restrict the service to those listed. */
 async function inspectDistribution(context: Context): Promise<object> {
+  const { images } = context.control
   const image = context.params['name']!
   checkImageName(image)
   const auths = authsOf(context, image)
-  const pinned = await context.control.images.pin(image, auths === 'token' ? undefined : auths)
-  if (cliVersionOf(context) !== undefined) resolvedOn.set(context.request.socket, pinned)
+  const isCli = cliVersionOf(context) !== undefined
+  // Whether to ask for a local image depends on the CLI's next request.
+  const isDeferred = isCli && images.isLocal(image)
+  const { manifest, ...pinned }: ResolvedImage = isDeferred
+    ? { name: withTag(image), reference: withTag(image), fault: LOCAL_IMAGE }
+    : await images.resolve(image, auths === 'token' ? undefined : auths)
+  if (isCli) resolvedOn.set(context.request.socket, pinned)
   const { fault, name, reference } = pinned
-  if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
+  if (digestOf(reference) !== '' && fault === null) {
+    // The CLI would only copy the platforms into Placement.Platforms, which is ignored with a warning.
+    const platforms = isCli ? undefined : await manifest?.platforms()
+    return { Descriptor: { ...manifest?.descriptor, digest: digestOf(reference) }, Platforms: platforms ?? [] }
+  }
   // Without a digest, clients keep the name. After an error, they would add a warning of three lines to the daemon's.
-  if (pinned.isStandIn) return { Descriptor: { digest: '' }, Platforms: [] }
+  if (pinned.isStandIn || isDeferred) return { Descriptor: { digest: '' }, Platforms: [] }
   if (!fault) throw new NotFoundError(`image ${name} was not found on its registry; check its name and tag`)
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
 }
@@ -67,26 +78,48 @@ export function cliVersionOf({ request }: Context): number | undefined {
   return major === undefined ? undefined : Number(major)
 }
 
+type Deployment = Readonly<{
+  /** Resolve a tag on behalf of the client. */
+  needsDigest?: boolean
+  /** The service already has this tag. */
+  isRepeated?: boolean
+}>
+
 /**
  * The image to record for a service. As in Docker, it is the client that resolves a tag, and nodes pull one that it has
  * not resolved. Clients append the digest to the name, and tapmesh records the two separately.
- * @param needsDigest resolve a tag on behalf of the client
  */
-export async function serviceImage(context: Context, image: string, needsDigest = false): Promise<PinnedImage> {
+export async function serviceImage(context: Context, image: string,
+  { isRepeated = false, needsDigest = false }: Deployment = {}): Promise<PinnedImage> {
   checkImageName(image)
   const { images, services } = context.control
   const [tagged, digest] = [image.split('@')[0]!, digestOf(image)]
   const name = tagged === repositoryOf(image) ? withTag(image) : tagged
   const resolved = takeResolved(context, name)
-  // Only a pull reveals which registry a short name belongs to.
-  if (resolved === undefined && images.mayNeedSearchLogin(image)) return { ...await images.pin(image), name }
+  const pullsTag = services.featureLevel().level >= FEATURES.tagPulls || undefined
+  const resolve = async (): Promise<PinnedImage> => {
+    const { manifest: _, ...pinned } = await images.resolve(image)
+    return { ...pinned, name }
+  }
+  if (images.isLocal(image)) {
+    // The tag may have been pushed since it was loaded, so deploying it again does ask.
+    const pinned = isRepeated ? await resolve() : resolved ?? { reference: name, fault: null }
+    return digestOf(pinned.reference) === '' ? { ...pinned, name, pullsTag } : { ...pinned, name }
+  }
+  if (resolved === undefined && await images.needsSearchLogin(image)) return resolve()
   if (digest !== '') {
     const isResolved = resolved?.fault === null && digestOf(resolved.reference) === digest
     return { name, reference: isResolved ? resolved.reference : `${repositoryOf(image)}@${digest}`, fault: null }
   }
   if (resolved !== undefined) return { ...resolved, name }
-  if (needsDigest || services.featureLevel().level < FEATURES.tagPulls) return images.pin(image)
-  return { name, reference: name, fault: null, pullsTag: true }
+  return needsDigest || !pullsTag ? resolve() : { name, reference: name, fault: null, pullsTag }
+}
+
+/** Whether the docker CLI has just asked for the digest of this local image, and no registry was asked for it. */
+export function awaitsDigest({ control, request }: Context, image: string): boolean {
+  const resolved = resolvedOn.get(request.socket)
+  return resolved?.fault === LOCAL_IMAGE && familiarName(resolved.name) === familiarName(image)
+    && control.images.isLocal(image)
 }
 
 function takeResolved({ request: { socket } }: Context, name: string): PinnedImage | undefined {

@@ -1,10 +1,12 @@
 // Who asks a registry for the image of a service, and when.
 import { Agent, request } from 'node:http'
+import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { until } from '../../base/until.test-kit.ts'
 import { swarmLab } from './docker.test-kit.ts'
 
+const CLI = 'Docker-Client/28.2.2 (linux)'
 const digest = (digit: string): string => `sha256:${digit.repeat(64)}`
 const specOf = (Image: string, Replicas = 0, ForceUpdate = 0) => ({
   Name: 'web',
@@ -15,8 +17,13 @@ const specOf = (Image: string, Replicas = 0, ForceUpdate = 0) => ({
 
 async function lab(t: ExecutionContext, userAgent = 'dockerode') {
   const { client, control, docker } = await swarmLab(t)
-  const registry = { pulls: [] as string[] }
-  const { logins } = control.tasks.images
+  const registry = { pulls: [] as string[], lookups: [] as string[] }
+  const { logins, podman } = control.tasks.images
+  const skopeo = podman.skopeo.bind(podman)
+  podman.skopeo = async (words, input) => {
+    registry.lookups.push(words.at(-1)!.replace('docker://', ''))
+    return skopeo(words, input)
+  }
   const pull = logins.pull.bind(logins)
   logins.pull = async (name, ...rest) => {
     registry.pulls.push(name)
@@ -34,6 +41,7 @@ async function lab(t: ExecutionContext, userAgent = 'dockerode') {
     client,
     control,
     registry,
+    load: (name: string) => control.images.import(Readable.from([Buffer.alloc(1024)]), { name, changes: [] }),
     resolve: (image: string) => call('GET', `/distribution/${image}/json`),
     create: (spec: object) => call('POST', '/services/create', spec),
     update: async (spec: object) =>
@@ -49,7 +57,7 @@ async function lab(t: ExecutionContext, userAgent = 'dockerode') {
   }
 }
 
-for (const userAgent of ['dockerode', 'Docker-Client/28.2.2 (linux)']) {
+for (const userAgent of ['dockerode', CLI]) {
   test(`${userAgent}: creating and updating a service pulls nothing`, async t => {
     const { create, registry, stored, update } = await lab(t, userAgent)
     t.is((await create(specOf('web'))).Warnings, null)
@@ -65,16 +73,71 @@ for (const userAgent of ['dockerode', 'Docker-Client/28.2.2 (linux)']) {
   })
 }
 
-test('a short name is resolved if its workers may need the login of a search registry', async t => {
+test('a short name is looked up only if its workers need the login of a search registry', async t => {
   const { control, create, registry, stored, update } = await lab(t)
-  await control.tasks.images.logins.cluster.share('docker.io', 'dTpw')
+  const { logins, manifests } = control.tasks.images
+  manifests.sourcesOf = async name => [`search.example/${name}`]
+  for (const scope of ['docker.io', 'other.example', 'search.example/team']) await logins.cluster.share(scope, 'dTpw')
   await create(specOf('web:1'))
-  await control.tasks.images.logins.cluster.share('registry.example', 'dTpw')
-  await update(specOf('registry.example/web:2'))
+  await update(specOf('search.example/team/web:2'))
+  t.deepEqual(registry.lookups, [])
+  await update(specOf('team/web:3'))
+  t.like(stored(), { imageName: 'team/web:3', pullsTag: undefined })
+  t.regex(stored().image, /^search\.example\/team\/web@sha256:/)
   t.deepEqual(registry.pulls, [])
-  await update(specOf('web:3'))
-  t.deepEqual(registry.pulls, ['web:3'])
-  t.like(stored(), { imageName: 'web:3', pullsTag: undefined })
+})
+
+test('a digest takes no pull, and the docker CLI gets no platforms to restrict its service to', async t => {
+  for (const [userAgent, platforms] of [['dockerode', [{ architecture: 'amd64', os: 'linux' }]], [CLI, []]] as const) {
+    const { registry, resolve } = await lab(t, userAgent)
+    const { Descriptor, Platforms } = await resolve('web:1')
+    t.regex(Descriptor.digest, /^sha256:[0-9a-f]{64}$/)
+    t.deepEqual(Platforms, platforms)
+    t.deepEqual([registry.lookups, registry.pulls], [['docker.io/library/web:1'], []])
+  }
+})
+
+test('no registry is asked for a local image until its tag is deployed again', async t => {
+  const { client, control, create, load, registry, resolve, stored, untilRunning, update } = await lab(t, CLI)
+  const { manifests } = control.tasks.images
+  await load('web:1')
+  t.is((await resolve('web:1')).Descriptor.digest, '')
+  t.regex((await create(specOf('web:1', 1))).Warnings[0], /it is a local image/)
+  await untilRunning(1)
+  await update(specOf('web:1', 2))
+  await untilRunning(2)
+  t.deepEqual([registry.lookups, registry.pulls], [[], []])
+
+  manifests.sourcesOf = async name => [`down.test/${name}`]
+  await resolve('web:1')
+  t.regex((await update(specOf('web:1', 2))).Warnings[0], /connection refused/)
+  t.like(stored(), { image: 'web:1', pullsTag: true })
+  t.is((await client.service('web')).generation, 1)
+
+  manifests.sourcesOf = async name => [`up.test/${name}`]
+  await resolve('web:1')
+  await update(specOf('web:1', 2))
+  t.regex(stored().image, /^up\.test\/web@sha256:/)
+})
+
+test('a forced update asks the registry for the tag of a local image', async t => {
+  const { create, load, stored, update } = await lab(t)
+  await load('web:1')
+  t.is((await create(specOf('web:1'))).Warnings, null)
+  await update(specOf('web:1', 0, 1))
+  t.regex(stored().image, /@sha256:/)
+})
+
+test('a tag is local until it is pulled or removed, and never if it names a registry', async t => {
+  const { client, control: { images }, load } = await lab(t)
+  await client.pullImage('pulled:1')
+  await load('web:1')
+  for (const name of ['mine', 'docker.io/team/web:1', 'registry.test/web:1']) await images.tag('pulled:1', name)
+  const local = () => ['pulled:1', 'web:1', 'mine', 'team/web:1', 'registry.test/web:1'].filter(images.isLocal)
+  t.deepEqual(local(), ['web:1', 'mine', 'team/web:1'])
+  await client.pullImage('web:1')
+  await images.remove('mine', false)
+  t.deepEqual(local(), ['team/web:1'])
 })
 
 test('a node pulls a tag once for each deployment, and not for a scale', async t => {
@@ -114,10 +177,10 @@ test("a service of tapmesh's own CLI runs a loaded image without another pull", 
 })
 
 test('what the docker CLI has resolved is not resolved again, and an outage replaces no task', async t => {
-  const { client, control, create, resolve, stored, update } = await lab(t, 'Docker-Client/28.2.2 (linux)')
+  const { client, control, create, resolve, stored, update } = await lab(t, CLI)
   const reference = `registry.test/web@${digest('a')}`
   const answers = [{ reference, fault: null }, { reference: 'web:1', fault: 'connection refused' }]
-  control.images.pin = async name => ({ name, ...answers.shift()! })
+  control.images.resolve = async name => ({ name, ...answers.shift()! })
   await create(specOf(`web:1@${(await resolve('web:1')).Descriptor.digest}`))
   t.is(stored().image, reference)
   await resolve('web:1')
@@ -136,7 +199,7 @@ test('below feature level 9, the manager resolves a tag at the creation and in a
   const { client, control, create, stored, update } = await lab(t)
   await client.setFeatureLevel({ max: 8 })
   const digits = ['a', 'b']
-  control.images.pin = async name => ({ name, reference: `web@${digest(digits.shift()!)}`, fault: null })
+  control.images.resolve = async name => ({ name, reference: `web@${digest(digits.shift()!)}`, fault: null })
   await create(specOf('web:1'))
   await update(specOf('web:1'))
   t.like(stored(), { image: `web@${digest('a')}`, pullsTag: undefined })

@@ -20,7 +20,7 @@ import { type JsonObject, setAt, valueAt } from '../values/paths.ts'
 import { DockerError, OUT_OF_SEQUENCE } from './errors.ts'
 import { FORCE_UPDATE, isReturned, storedForceUpdate } from './force-update.ts'
 import { versionIndex } from './query.ts'
-import { cliVersionOf, serviceImage, shareCredentials } from './registry.ts'
+import { awaitsDigest, cliVersionOf, serviceImage, shareCredentials } from './registry.ts'
 import type { Context } from './route.ts'
 import { mergeService } from './service-merge.ts'
 import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
@@ -90,7 +90,7 @@ async function replace(context: Context, { name, spec: current, version }: Servi
   const [image, shownImage] = [spec.input.image!, valueAt(shown, `${CONTAINER}.Image`) as string]
   const isTag = !image.includes('@')
   // As in Swarm, the new tasks get the newest image of a tag.
-  const pullsAgain = isForced && isTag && current.image !== undefined
+  const pullsAgain = (isForced || awaitsDigest(context, image)) && isTag && current.image !== undefined
   const keepsImage = !pullsAgain && familiarName(image) === familiarName(shownImage)
   // Such a CLI must still be shown a digest: its next `--image TAG` would otherwise change nothing.
   const needsDigest = isTag && shownImage.includes('@') && (cliVersionOf(context) ?? 0) >= CLI_WITHOUT_DIGESTS
@@ -101,7 +101,8 @@ async function replace(context: Context, { name, spec: current, version }: Servi
     const { image: reference, imageName, pullsTag } = stored.task
     if (reference === undefined) return serviceImage(context, wanted)
     if (keepsImage) return { name: withTag(imageName!), reference, fault: null, pullsTag }
-    const next = await serviceImage(context, wanted, needsDigest)
+    const isRepeated = familiarName(wanted) === familiarName(imageName!)
+    const next = await serviceImage(context, wanted, { isRepeated, needsDigest })
     // The stored reference may also have the registry of a short name, and another spelling would replace the tasks.
     const hasSameDigest = digestOf(reference) !== '' && digestOf(next.reference) === digestOf(reference)
     return hasSameDigest && hasSameRepository(wanted, imageName!) ? { ...next, reference } : next

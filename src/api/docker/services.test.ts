@@ -11,7 +11,7 @@ const specOf = (container: object = {}, fields: object = {}, template: object = 
 async function lab(t: ExecutionContext) {
   const made = await swarmLab(t)
   const registry = { digest: digest('a'), asked: [] as unknown[][] }
-  made.control.images.pin = async (name, auths) => {
+  made.control.images.resolve = async (name, auths) => {
     registry.asked.push([name, auths])
     return { name, reference: `docker.io/library/web@${name.split('@')[1] ?? registry.digest}`, fault: null }
   }

@@ -10,7 +10,7 @@ async function lab(t: ExecutionContext) {
   const made = await swarmLab(t)
   const { client, control, docker } = made
   const registry = { digest: digest('a') }
-  control.images.pin = async name => ({ name,
+  control.images.resolve = async name => ({ name,
     reference: `docker.io/library/web@${name.split('@')[1] ?? registry.digest}`, fault: null })
   await client.updateNode('self', { availability: 'pause' })
   async function update(spec: unknown, query = '', headers = {}) {

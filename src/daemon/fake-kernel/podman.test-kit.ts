@@ -10,7 +10,7 @@ import type { Ran } from '../../kernel/process/spawn.ts'
 /** The root file system of every image. The host finds these programs, too. */
 const ROOT = mkdtempSync(join(tmpdir(), 'tapmesh-image-'))
 mkdirSync(join(ROOT, 'bin'))
-for (const name of ['app', 'crun', 'podman']) writeFileSync(join(ROOT, 'bin', name), '', { mode: 0o755 })
+for (const name of ['app', 'crun', 'podman', 'skopeo']) writeFileSync(join(ROOT, 'bin', name), '', { mode: 0o755 })
 process.env['PATH'] += `:${ROOT}/bin`
 process.on('exit', () => rmSync(ROOT, { recursive: true }))
 
@@ -25,6 +25,13 @@ const LABELED = { Labels: { 'role': 'backup', 'tapmesh.docker-api': 'full', 'lon
   ExposedPorts: { '80/tcp': {} }, Cmd: ['serve'], Env: ['GONE=1', 'KEPT=1'] }
 const factsOf = (image: Image) => ({ ...image, Created: 1_767_323_045, Size: 3 << 20,
   Config: { Entrypoint: ['/bin/app'], ...image.Names.includes(withRegistry('labeled:1')) && LABELED } })
+
+/** Every image has an index of its own, but the registry down.test is unreachable. */
+export function runSkopeo(words: readonly string[]): Ran {
+  if (words.at(-1)!.startsWith('docker://down.test/')) return { exitCode: 1, output: 'connection refused' }
+  const manifests = [{ digest: `sha256:${idOf(words.at(-1)!)}`, platform: { architecture: 'amd64', os: 'linux' } }]
+  return { exitCode: 0, output: JSON.stringify({ schemaVersion: 2, manifests }) }
+}
 
 /** A saved archive is the list of its names. @param words the global options, each with a value, and then the command */
 export function runPodman(words: readonly string[]): Ran {
@@ -45,7 +52,9 @@ export function runPodman(words: readonly string[]): Ran {
   const untag = () => found?.Names.splice(found.Names.indexOf(last), 1)
   const done = (output = ''): Ran => ({ exitCode: 0, output })
   switch (command === 'image' ? second : command) {
-    case 'pull': return done(`Trying to pull ${withRegistry(last)}...\n${found?.Id ?? add(withRegistry(last))}\n`)
+    case 'pull':
+      if (words.includes('--cert-dir')) return { exitCode: 125, output: `Trying to pull ${withRegistry(last)}...\n` }
+      return done(`Trying to pull ${withRegistry(last)}...\n${found?.Id ?? add(withRegistry(last))}\n`)
     case 'load': {
       const names = (readOrEmpty(last) || `localhost/${basename(last, '.tar')}:1`).split(',')
       for (const name of names) add(name)

@@ -10,7 +10,7 @@ import { logPath } from '../runtime/tasks/log-files.ts'
 import { LogWriter } from '../runtime/tasks/log-writer.ts'
 import type { OutputName } from '../runtime/tasks/views.ts'
 import type { Fakes } from './loader.test-kit.ts'
-import { runPodman } from './podman.test-kit.ts'
+import { runPodman, runSkopeo } from './podman.test-kit.ts'
 
 /** Above PID_MAX_LIMIT of linux/threads.h, so that no real process has one of these. */
 let lastPid = 1 << 22
@@ -88,6 +88,7 @@ function serveCopier(child: FakeProcess, input: number, output: number): void {
 async function runProgram({ argv }: Pick<SpawnSpec, 'argv'>, _timeoutMs: number, _bytesMax: number, _kill: unknown,
   listener: Listener = {}): Promise<Ran> {
   if (argv[2]?.includes(' rm -rf ')) for (const path of argv.slice(4)) rmSync(path, { recursive: true, force: true })
+  if (argv.some(word => word.endsWith('/skopeo'))) return runSkopeo(argv)
   const at = argv.findIndex(word => word.endsWith('/podman'))
   const ran = at < 0 ? { exitCode: 0, output: '' } : runPodman(argv.slice(at + 1))
   listener.wrote?.(Buffer.from(ran.output))

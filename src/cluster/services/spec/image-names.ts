@@ -3,6 +3,8 @@ import { UsageError } from '../../../base/errors.ts'
 
 /** The maximum length of a name. The distribution specification allows 255 characters for its repository. */
 export const IMAGE_NAME_MAX = 512
+/** Why a name has no digest, if no registry was asked. */
+export const LOCAL_IMAGE = 'it is a local image'
 
 const PART = String.raw`[a-zA-Z0-9][\w.-]*`
 const NAME = new RegExp(`^${PART}(?::\\d+(?=/))?(?:/${PART})*(?::\\w[\\w.-]{0,127})?(?:@sha256:[0-9a-f]{64})?$`)

@@ -52,8 +52,9 @@ export function makeImageControl(images: Images, release?: (tasks: string[]) => 
     get: which => find(which, name => inspections.get(name)),
     inspect: id => inspections.get(id),
     pulls: () => images.pulls(),
-    pin: (name, auths) => images.pin(name, auths),
-    mayNeedSearchLogin: name => images.logins.mayNeedSearchLogin(name),
+    resolve: (name, auths) => images.resolve(name, auths),
+    isLocal: name => images.localTags.has(name),
+    needsSearchLogin: name => images.needsSearchLogin(name),
     pull: async (said, auths) => {
       checkImageName(said)
       const name = withTag(said)
@@ -120,8 +121,8 @@ export function makeImageControl(images: Images, release?: (tasks: string[]) => 
     logout: registry => images.logins.logOut(registry),
     shareLogin: async image => {
       checkImageName(image)
-      // Only a pull reveals which registry a short name belongs to.
-      const reference = hasRegistry(image) ? image : (await images.pin(image)).reference
+      // A short name belongs to the first search registry that has it.
+      const reference = hasRegistry(image) ? image : (await images.resolve(image)).reference
       return { registry: await images.logins.shareFor(reference) }
     },
   }

@@ -5,7 +5,10 @@ import { dirname } from 'node:path'
 import { z } from 'zod'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
-import { checkImageName, digestOf, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { hasRegistry, isInScope } from '../../../cluster/secrets/registry-logins.ts'
+import {
+  checkImageName, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
+} from '../../../cluster/services/spec/image-names.ts'
 import { STAND_IN_RETRY_MS, standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -15,12 +18,14 @@ import { Archives } from './archives.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
 import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
+import { LocalTags } from './local-tags.ts'
 import { type Auths, Logins } from './logins.ts'
+import { Manifests } from './manifests.ts'
 import { Podman, PodmanError } from './podman.ts'
 import { PulledImages } from './pulled.ts'
 import { SharedQueries } from './shared-queries.ts'
 import { pulledDigest, storedConfig } from './stored-documents.ts'
-import type { ImageView, PullView } from './views.ts'
+import type { ImageView, Manifest, PullView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'state'>
 
@@ -43,6 +48,9 @@ export type PinnedImage = Readonly<{
   /** No registry was asked, so the nodes pull the tag. */
   pullsTag?: true | undefined
 }>
+
+/** `manifest`: unless the image was pulled to find its digest. */
+export type ResolvedImage = PinnedImage & Readonly<{ manifest?: Manifest }>
 
 type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
 
@@ -67,7 +75,9 @@ export class Images {
   readonly #clock: Clock
   readonly podman: Podman
   readonly logins: Logins
+  readonly manifests: Manifests
   readonly pulled: PulledImages
+  readonly localTags: LocalTags
   readonly archives: Archives
   /** Tags, loads, saves and removals run one at a time, so that none acts on a listing that another has outdated. */
   readonly changes = new Exclusive()
@@ -92,7 +102,9 @@ export class Images {
     const { run, state } = parts.config.paths
     this.podman = new Podman(state, run, clock)
     this.logins = new Logins(this.podman)
+    this.manifests = new Manifests(this.podman, this.logins)
     this.pulled = new PulledImages(state)
+    this.localTags = new LocalTags(state, error => parts.log.warn({ err: error }, 'failed to record local image tags'))
     this.archives = new Archives(state)
     this.archives.sweep().catch(error => parts.log.warn({ err: error }, 'failed to delete temporary image archives'))
     parts.state.tasks.watch((_, after, before) => {
@@ -161,25 +173,57 @@ export class Images {
   }
 
   /**
-   * Resolves a name to its newest image, so that all nodes run the same one.
-   * @param auths for this pull only, instead of the shared logins
+   * Pulls the newest image of a name and gives its digest, so that all nodes run the same one.
    * @throws AbsentError without podman; UsageError for an invalid name
    */
-  async pin(said: string, auths?: Auths): Promise<PinnedImage> {
+  pin(said: string): Promise<PinnedImage> {
+    return this.#pinWith(said, name => this.#pullForDigest(name))
+  }
+
+  /**
+   * As pin(), but without a pull if skopeo can read the manifest.
+   * @param auths for this call only, instead of the shared logins
+   */
+  resolve(said: string, auths?: Auths): Promise<ResolvedImage> {
+    return this.#pinWith(said, async name => {
+      const manifest = await this.manifests.find(name, auths)
+      if (manifest === null) return this.#pullForDigest(name, auths)
+      const digest = digestOf(name) || manifest.descriptor.digest
+      return { name, reference: `${manifest.repository}@${digest}`, fault: null, manifest }
+    })
+  }
+
+  /**
+   * Whether a shared login is for a search registry of this short name. A worker gets a login only for the image that a
+   * service names, which without a registry counts as Docker Hub's.
+   */
+  async needsSearchLogin(name: string): Promise<boolean> {
+    const scopes = this.logins.sharedElsewhere()
+    if (hasRegistry(name) || scopes.length === 0) return false
+    // A node's pull reports why podman refuses the name.
+    const sources = await this.manifests.sourcesOf(withTag(name)).catch(() => [])
+    return sources.some(source => scopes.some(scope => isInScope(source, scope)))
+  }
+
+  async #pullForDigest(name: string, auths?: Auths): Promise<PinnedImage> {
+    const pulling = this.pull(name, auths)
+    const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
+    const pulled = await pulling
+    const { Id, RepoDigests } = await this.inspect(pulled)
+    const repository = repositoryOf(pulled)
+    const digests = (RepoDigests ?? []).filter(one => repositoryOf(one) === repository).map(digestOf)
+    const digest = digestOf(name) || await pulledDigest(this.podman.store, Id, digests, sinceMs)
+    return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
+  }
+
+  async #pinWith(said: string, askRegistry: (name: string) => Promise<ResolvedImage>): Promise<ResolvedImage> {
     checkImageName(said)
     const name = withTag(said)
     if (this.#isInNoRegistry(name) && await this.inspect(name).then(() => true, () => false)) {
-      return { name, reference: name, fault: 'it is a local image' }
+      return { name, reference: name, fault: LOCAL_IMAGE }
     }
     try {
-      const pulling = this.pull(name, auths)
-      const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
-      const pulled = await pulling
-      const { Id, RepoDigests } = await this.inspect(pulled)
-      const repository = repositoryOf(pulled)
-      const digests = (RepoDigests ?? []).filter(one => repositoryOf(one) === repository).map(digestOf)
-      const digest = digestOf(name) || await pulledDigest(this.podman.store, Id, digests, sinceMs)
-      return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
+      return await askRegistry(name)
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
       const local = await this.inspect(name).catch(() => undefined)
@@ -226,6 +270,7 @@ export class Images {
       }
       log.info({ image: name }, 'image pulled')
       this.forgetTags()
+      this.localTags.forget(name, source ?? name)
       try {
         if (id !== undefined && source !== undefined) this.pulled.add(id, source, this.#clock.wallMs())
       } catch (error) {
@@ -295,7 +340,7 @@ export class Images {
    */
   async #pullNewest(name: string): Promise<string> {
     checkImageName(name)
-    if (this.#isInNoRegistry(name)) return name
+    if (this.localTags.has(name) || this.#isInNoRegistry(name)) return name
     // A pull that has started may have read the tag before it moved.
     await this.#pulls.get(name)?.done.catch(() => {})
     try {
@@ -338,10 +383,12 @@ export class Images {
     const facts = await this.#ensure(reference, name)
     const fault = platformFault(facts, process.arch, existsSync)
     if (fault !== null) throw new ImageError(fault, { image: name })
+    const steps = [this.guard(facts.Id), this.podman.run(['image', 'mount', facts.Id])] as const
+    // Both must be over before a failure is reported, or the guard could appear after a removal of the image.
+    await Promise.allSettled(steps)
     try {
-      await this.guard(facts.Id)
-      const folder = (await this.podman.run(['image', 'mount', facts.Id])).trim().split('\n').at(-1)!
-      return { facts, folder }
+      const [, output] = await Promise.all(steps)
+      return { facts, folder: output.trim().split('\n').at(-1)! }
     } catch (error) {
       throw error instanceof PodmanError ? noSuchImage(name, error.message) : error
     }

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import { UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { hostProgram } from '../tasks/rootfs.ts'
@@ -44,6 +45,7 @@ export async function tagImage(images: Images, id: string, name: string): Promis
     images.podman.run(['tag', '--', id, full]).finally(() => images.forgetTags())
   await images.pulled.forget(id)
   await tag(fullTag(name)).catch(explain(`cannot create tag ${name}`))
+  images.localTags.add(fullTag(name))
   if (!hasRegistry(name)) {
     // podman tries localhost/ and its search registries first, so the short name may still mean another image.
     const { Id, RepoTags } = await images.inspect(withTag(name))
@@ -66,8 +68,13 @@ export async function loadImages(images: Images, path: string): Promise<string[]
   }
   const output = await images.archives.decompressed(path, load).finally(() => images.forgetTags())
   const names = [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, list = '']) => list.split(','))
-  for (const { id, names: tags } of await images.list()) {
-    if (!names.some(name => name.endsWith(id) || tagAmong(tags, name) !== undefined)) continue
+  for (const { id, labels, names: tags } of await images.list()) {
+    const loaded = names.flatMap(name => tagAmong(tags, name) ?? [])
+    if (loaded.length === 0 && !names.some(name => name.endsWith(id))) continue
+    for (const tag of loaded) {
+      if (standsInFor({ Config: { Labels: labels } }, tag)) images.localTags.forget(tag)
+      else images.localTags.add(tag)
+    }
     await images.pulled.forget(id)
     images.onEvent('load', `sha256:${id}`)
   }
@@ -90,7 +97,10 @@ export async function loadAsDocker(images: Images, path: string): Promise<string
     loaded[n] = fullTag(short)
     const { Id } = await images.inspect(name)
     // A service may use the name from an earlier `tapmesh image load`.
-    if (!before.includes(name) && !manifest.includes(`"${name}"`)) await images.podman.run(['untag', Id, name])
+    if (!before.includes(name) && !manifest.includes(`"${name}"`)) {
+      images.localTags.forget(name)
+      await images.podman.run(['untag', Id, name])
+    }
     await tagImage(images, Id, short)
   }
   return loaded

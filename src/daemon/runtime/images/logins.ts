@@ -3,7 +3,7 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { ConflictError } from '../../../base/errors.ts'
 import { Exclusive } from '../../common/exclusive.ts'
-import { DEFAULT_REGISTRY, fullName, hasRegistry, isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
+import { DEFAULT_REGISTRY, fullName, isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
 import { type Podman, PodmanError } from './podman.ts'
 import type { Login } from './views.ts'
 
@@ -101,39 +101,36 @@ export class Logins {
     return scope ?? null
   }
 
-  /**
-   * Whether a shared login may be for the search registry of this short name. A worker gets a login only for the image
-   * that a service names, which without a registry counts as Docker Hub's.
-   */
-  mayNeedSearchLogin(image: string): boolean {
-    return !hasRegistry(image) && (this.cluster?.scopes() ?? []).some(scope => scope.split('/')[0] !== DEFAULT_REGISTRY)
+  /** The scopes of shared logins for other registries than Docker Hub. */
+  sharedElsewhere(): string[] {
+    return (this.cluster?.scopes() ?? []).filter(scope => scope.split('/')[0] !== DEFAULT_REGISTRY)
   }
 
   /** A short name for which podman has neither an alias nor a search registry is on Docker Hub. */
   async pull(image: string, onLine: (line: string) => void, given?: Auths): Promise<void> {
+    const pull = (name: string): Promise<string> => this.withLogin(name, given, (authWords, input) =>
+      this.#podman.run(['pull', ...authWords, '--', name], { isPull: true, onLine, input }))
     try {
-      await this.#pull(image, onLine, given)
+      await pull(image)
     } catch (error) {
-      if (!(error instanceof PodmanError) || !UNRESOLVED.test(error.message)) throw error
-      await this.#pull(fullName(image), onLine, given)
+      if (!(error instanceof PodmanError) || !isUnresolved(error)) throw error
+      await pull(fullName(image))
     }
   }
 
-  /** Run `podman pull` with the given or the shared login, and with this node's own if the registry refuses that one. */
-  async #pull(image: string, onLine: (line: string) => void, given?: Auths): Promise<void> {
-    const podman = this.#podman
+  /** Runs a command with the given or the shared login, and with this node's own if the registry refuses that one. */
+  async withLogin(image: string, given: Auths | undefined,
+    run: (authWords: readonly string[], input?: string) => Promise<string>): Promise<string> {
     const auths = given ?? await this.cluster?.authsFor(image) ?? {}
     if (Object.keys(auths).length > 0) {
       try {
         // The standard input is a file in memory, so the login is on no disk and in no command line.
-        await podman.run(['pull', '--authfile', '/proc/self/fd/0', '--', image],
-          { isPull: true, onLine, input: JSON.stringify({ auths }) })
-        return
+        return await run(['--authfile', '/proc/self/fd/0'], JSON.stringify({ auths }))
       } catch (error) {
         if (!(error instanceof PodmanError) || !REFUSED.test(error.message)) throw error
       }
     }
-    await podman.run(['pull', ...podman.authWords(), '--', image], { isPull: true, onLine })
+    return run(this.#podman.authWords())
   }
 
   async #own(): Promise<Auths> {
@@ -146,6 +143,9 @@ export class Logins {
   }
 }
 
-const UNRESOLVED = /^Error: short-name "[^"]+" did not resolve to an alias/m
+export function isUnresolved({ message }: PodmanError): boolean {
+  return /^Error: short-name "[^"]+" did not resolve to an alias/m.test(message)
+}
+
 /** Some registries return "not found" to a user who may not see an image. */
 const REFUSED = /unauthorized|authentication required|denied|forbidden|invalid username|unknown|not found/i

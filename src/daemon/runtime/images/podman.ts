@@ -38,7 +38,7 @@ type Options = Readonly<{
   /** It copies whole images, and may take as long as a pull. */
   isLong?: boolean
   /** Goes to its stdin. */
-  input?: string
+  input?: string | undefined
   /** Called for each complete line of its output. */
   onLine?: (line: string) => void
 }>
@@ -86,18 +86,29 @@ export class Podman {
    * @throws AbsentError if podman is not installed; PodmanError if it fails or times out
    */
   async run(words: readonly string[], options: Options = {}): Promise<string> {
-    const { input, isLong = false, isPull = false, onLine } = options
     const podman = hostProgram('podman')
     if (!hasOverlayFs()) throw missingModule('overlay')
     makeDirectory(this.#folder, 0o700)
+    return this.#run([podman, '--root', this.store, '--runroot', this.#runroot, '--storage-driver', 'overlay',
+      '--log-level', 'error'], words, options)
+  }
+
+  /** As run(), for a request of skopeo(1) to a registry. */
+  async skopeo(words: readonly string[], input?: string): Promise<string> {
+    return this.#run([hostProgram('skopeo')], words, { input, isPull: true }, new Map())
+  }
+
+  /** @param working the processes that it may wait for */
+  async #run(program: readonly string[], words: readonly string[], options: Options, working = this.#working,
+  ): Promise<string> {
+    const { input, isLong = false, isPull = false, onLine } = options
     const handed = input === undefined ? undefined : openMemory(Buffer.from(input))
-    const watch = new Watch(this.#working, isPull, this.#clock)
+    const watch = new Watch(working, isPull, this.#clock)
     let rest = ''
     try {
       const { exitCode, output } = await runProgram({
         // It must die with the daemon, or nothing would stop a pull that hangs.
-        argv: [hostProgram('setpriv'), '--pdeathsig', 'KILL', '--', podman, '--root', this.store,
-          '--runroot', this.#runroot, '--storage-driver', 'overlay', '--log-level', 'error', ...words],
+        argv: [hostProgram('setpriv'), '--pdeathsig', 'KILL', '--', ...program, ...words],
         cwd: '/', env: Object.fromEntries(Object.entries(process.env)
           .flatMap(([name, value]) => PASSED_ON.test(name) && value !== undefined ? [[name, value]] : [])),
         input: handed,

@@ -22,6 +22,7 @@ export async function removeImage(images: Images, image: ImageView, names: reado
   const { podman } = images
   const { id } = image
   const isWhole = names.length >= image.names.length
+  images.localTags.forget(...names)
   await images.removing(async () => {
     if (!isWhole) return podman.run(['rmi', '--', ...names])
     await podman.run(['rm', '--force', '--ignore', guardOf(id)])

@@ -5,6 +5,18 @@ import { count, labels, time } from '../../common/view-parts.ts'
 import type { PruneSpec } from '../../network/networks/views.ts'
 import type { ImageFacts } from './image-config.ts'
 
+export type Platform = Readonly<{ architecture: string; os: string; variant?: string | undefined }>
+
+/** What a registry has for a tag or digest. */
+export type Manifest = Readonly<{
+  /** With the registry that has the image. */
+  repository: string
+  /** Of the index if the image has one, so that nodes of all platforms can use it. */
+  descriptor: Readonly<{ mediaType: string; digest: string; size: number }>
+  /** Without an index, this takes another request. */
+  platforms(): Promise<Platform[]>
+}>
+
 export const pullShape = z.strictObject({
   name: z.string(),
   layers: count.describe('Number of layers whose download has started'),
@@ -66,10 +78,13 @@ export interface ImageControl {
   pulls(): PullView[]
   /** @param auths for this pull only */
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
-  /** Pulls it to learn its digest. @param auths for this pull only */
-  pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned & { isStandIn?: true }>
-  /** Whether workers may need the registry of this short name, which only pin() finds, to get its login. */
-  mayNeedSearchLogin(name: string): boolean
+  /** Asks the registry for its digest. @param auths for this call only */
+  resolve(name: string, auths?: Record<string, { auth: string }>,
+  ): Promise<Pinned & { isStandIn?: true; manifest?: Manifest }>
+  /** Whether the tag names no registry, and was set here by a load, an import or tag(). */
+  isLocal(name: string): boolean
+  /** Whether workers need the registry of this short name, which resolve() finds, to get its login. */
+  needsSearchLogin(name: string): Promise<boolean>
   /**
    * Loads an archive from `docker save`.
    * @returns the names of its images
