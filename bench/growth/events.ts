@@ -110,10 +110,10 @@ export class Events {
     const agents = hasAgents ? present.length - 1 : 0
     if (cluster.running([command], present) !== replicas) return false
     if (cluster.running([AGENT, FIRST, SECOND], present) !== agents + replicas) return false
-    // An overloaded daemon may not answer in time.
-    const answers = await Promise.all([cluster.call('nodes'), cluster.call('services')]).catch(() => null)
-    if (answers === null) return false
-    const [nodes, services] = answers
+    // An overloaded daemon may not respond in time.
+    const responses = await Promise.all([cluster.call('nodes'), cluster.call('services')]).catch(() => null)
+    if (responses === null) return false
+    const [nodes, services] = responses
     return nodes.filter(({ status }) => status === 'Ready').length === present.length
       && services.reduce((sum, { running }) => sum + running, 0) === agents + replicas
   }
