@@ -34,12 +34,14 @@ export const O_CREAT = 0o100
 export const O_EXCL = 0o200
 export const O_NOCTTY = 0o400
 export const O_NONBLOCK = 0o4000
+export const O_ASYNC = 0o20000
 export const O_CLOEXEC = 0o2000000
 
 // linux/fcntl.h
 export const AT_FDCWD = -100
 export const AT_RECURSIVE = 0x8000
 export const F_SETFL = 4
+export const F_SETOWN = 8
 export const F_SETFD = 2
 export const FD_CLOEXEC = 1
 export const F_DUPFD_CLOEXEC = 1030
@@ -53,6 +55,7 @@ export const TIOCGPTN = 0x80045430
 export const TIOCSPTLCK = 0x40045431
 
 // asm-generic/mman-common.h
+export const MADV_DONTNEED = 4
 export const MADV_HUGEPAGE = 14
 export const PROT_READ_WRITE = 3
 

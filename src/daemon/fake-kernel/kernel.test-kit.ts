@@ -135,6 +135,7 @@ const KERNEL: Fakes = {
   'kernel/process/cgroup-limits.ts': { enableControllers: nothing, writeSettings: nothing, oomKillsIn: () => 0,
     findV1Hierarchy: () => [],
     findHierarchies: () => ({ cpu: CGROUPS, memory: CGROUPS, pids: CGROUPS }) },
+  'kernel/process/output-trigger.ts': { openOutputTrigger: () => null },
   'kernel/process/processes.ts': processFakes,
   'kernel/process/read-program.ts': { readProgram: async () => '' },
   'kernel/process/spawn.ts': spawnFakes,

@@ -54,6 +54,7 @@ export type Modules = {
   'kernel/process/cgroup-freezer.ts': typeof import('../../kernel/process/cgroup-freezer.ts')
   'kernel/process/cgroup-limits.ts': typeof import('../../kernel/process/cgroup-limits.ts')
   'kernel/process/cgroup.ts': typeof import('../../kernel/process/cgroup.ts')
+  'kernel/process/output-trigger.ts': typeof import('../../kernel/process/output-trigger.ts')
   'kernel/process/processes.ts': typeof import('../../kernel/process/processes.ts')
   'kernel/process/read-program.ts': typeof import('../../kernel/process/read-program.ts')
   'kernel/process/spawn.ts': typeof import('../../kernel/process/spawn.ts')

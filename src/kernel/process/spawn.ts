@@ -36,6 +36,8 @@ export type Program = Readonly<{
   handed?: number | undefined
   /** It has this one as LISTENER_DESCRIPTOR. */
   listener?: number | undefined
+  /** It has these under the same numbers, which must be above LISTENER_DESCRIPTOR. glibc before 2.29 closes them. */
+  inherited?: readonly number[]
 }>
 
 /** Descriptors that a program is given. */
@@ -82,7 +84,7 @@ export function spawnProgram(spec: SpawnSpec): Child {
 }
 
 function spawnHolding(spec: SpawnSpec, held: number): number {
-  const { argv, env, cwd, handed, listener } = spec
+  const { argv, env, cwd, handed, inherited = [], listener } = spec
   const [path = ''] = argv
   const actions = new Uint8Array(RECORD_OCTETS)
   const attributes = makeAttributes()
@@ -92,6 +94,7 @@ function spawnHolding(spec: SpawnSpec, held: number): number {
       ...'terminal' in spec ? terminalSteps(actions, spec) : streamSteps(actions, spec),
       ...handed === undefined ? [] : [sys.spawnActionsDup2(actions, handed, HANDED_DESCRIPTOR)],
       ...listener === undefined ? [] : [sys.spawnActionsDup2(actions, listener, LISTENER_DESCRIPTOR)],
+      ...inherited.map(fd => sys.spawnActionsDup2(actions, fd, fd)),
       sys.spawnActionsDup2(actions, held, LIFE_DESCRIPTOR),
       sys.spawnActionsChdir(actions, cwd),
     ]

@@ -1,21 +1,18 @@
 // The log copier: one process that copies the output of all tasks of a node from their pipes to their logs.
 // log-copier.ts starts it, and sends one request per line to its stdin. It exits when stdin and all pipes have ended,
 // or when its successor sends SIGURG. It imports little, to start quickly and stay small.
-import { constants, openSync, readSync, statSync, writeSync } from 'node:fs'
+import { constants, fstatSync, openSync, readSync, statSync, writeSync } from 'node:fs'
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import { createInterface } from 'node:readline'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { LogLimits } from '../../../cluster/services/spec/log-options.ts'
-import { isProcess, signalProcess } from '../../../kernel/process/processes.ts'
 import type { OutputName } from './views.ts'
-import type { CopierProcess, CopierRequest, PipeAddress } from './log-copier.ts'
+import { retire } from './log-copier-retire.ts'
+import type { CopierRequest, PipeAddress } from './log-copier.ts'
 import { attempt, LogWriter } from './log-writer.ts'
 
 /** Reads of each pipe after its task has ended. They empty the largest pipe that a task can ask for. */
 const LAST_READS_MAX = 16
 const HOLD_POLL_MS = 50
-const RETIRE_MS_MAX = 10_000
-const RETIRE_POLL_MS = 5
 
 type Pipe = Readonly<{ stream: OutputName; fd: number }>
 
@@ -77,7 +74,8 @@ function tell(line: string | number): void {
 }
 
 /** The inode is checked, because a process that has ended leaves its pid to another. */
-function openPipe({ inode, paths, stream }: PipeAddress): Pipe[] {
+function openPipe({ inherited, inode, paths, stream }: PipeAddress): Pipe[] {
+  if (inherited !== undefined && attempt(() => fstatSync(inherited).ino) === inode) return [{ stream, fd: inherited }]
   for (const path of paths) {
     const fd = attempt(() => {
       const found = statSync(path)
@@ -87,16 +85,6 @@ function openPipe({ inode, paths, stream }: PipeAddress): Pipe[] {
   }
   tell(`cannot open the ${stream} of a task at ${paths.join(' or ')}`)
   return []
-}
-
-async function retire({ pid, start }: CopierProcess): Promise<void> {
-  const deadline = performance.now() + RETIRE_MS_MAX
-  while (isProcess(pid, start)) {
-    if (performance.now() > deadline) return signalProcess(pid, 'SIGKILL')
-    // Repeated, because a copier that is still starting ignores it.
-    signalProcess(pid, 'SIGURG')
-    await delay(RETIRE_POLL_MS)
-  }
 }
 
 async function serve({ bytesMax: limit, end = [], open = [], predecessors = [] }: CopierRequest): Promise<void> {

@@ -184,6 +184,8 @@ test('a copier ignores SIGTERM, passes half a record, and without a daemon ends 
 
 test('one copier serves all logs, is not held up by a held or flooding one, and exits after the last', async t => {
   const { all, copier, pid, pipes, text } = copierOf(t)
+  writeSync(pipes.output, 'zero\n')
+  await until(async () => await text() === 'zero\n')
   const first = pid()
   const [held, flooded] = [tempLog(t), tempLog(t)]
   const hold = new LogHold(held)
@@ -196,7 +198,7 @@ test('one copier serves all logs, is not held up by a held or flooding one, and 
   const filesOf = (path: string) => readdirSync(dirname(path)).filter(name => name.startsWith('output.log-'))
   await until(() => filesOf(held).length >= 3 && filesOf(flooded).length >= 2)
   writeSync(pipes.output, 'one\n')
-  await until(async () => await text() === 'one\n')
+  await until(async () => await text() === 'zero\none\n')
   t.true(filesOf(held).length <= 4, 'the held task waits')
   await Promise.all([all.end(held), all.end(flooded)])
   hold.release()

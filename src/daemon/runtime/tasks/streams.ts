@@ -54,7 +54,7 @@ export class StreamsOfTasks {
       const path = logPath(home.directory)
       const limits = logLimitsOf(task)
       if (awaitsClient) reserveHold(path, this.#clock, FIRST_CLIENT_MS, () => LogWriter.trim(path, limits.filesMax))
-      const given = this.#copier.open(path, limits)
+      const given = this.#copier.open(path, limits, awaitsClient)
       try {
         const started = start(given)
         this.#copier.setShim(path, started.pid)
