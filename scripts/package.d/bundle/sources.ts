@@ -6,6 +6,7 @@ import type { Plugin } from 'esbuild'
 /** A module that is named other than in an import is the entry point of a thread or process. */
 const ENTRY_POINT = /(?<!\b(?:from|import)\s*\(?\s*)(['"])(\.\.?\/[^'"\n]*)\.ts\1/g
 const ERROR_CLASS = /\bclass (\w+) extends \w*Error \{/g
+const DEFERRED_ZOD = join(import.meta.dirname, 'deferred-zod.ts')
 
 /** The edits of other packages, by the end of the path. */
 const PATCHES: Readonly<Record<string, (text: string) => string>> = {
@@ -26,7 +27,7 @@ export function adaptSources(src: string, onEntryPoint: (file: string) => void):
     .replace(/createRequire\(import\.meta\.url\)(?=\(')/g, 'require')
     .replaceAll('import.meta.url', `(__dist + '${file.replace(/ts$/, 'js')}')`)
     // esbuild removes the unused parts of a namespace only in this form.
-    .replace("import { z } from 'zod'", "import * as z from 'zod'")
+    .replace("import { z } from 'zod'", `import * as z from ${JSON.stringify(DEFERRED_ZOD)}`)
     // esbuild may rename a class, and errors show their name.
     .replace(ERROR_CLASS, "$& static { Object.defineProperty(this, 'name', { value: '$1' }) }")
     // A bundle resolves no modules of its own.
@@ -35,6 +36,7 @@ export function adaptSources(src: string, onEntryPoint: (file: string) => void):
     name: 'sources',
     setup(build) {
       build.onLoad({ filter: /\.(?:ts|m?js)$/ }, ({ path }) => {
+        if (path === DEFERRED_ZOD) return undefined
         const text = readFileSync(path, 'utf8')
         if (path.startsWith(`${src}/`)) {
           if (/^export (?:let|var) /m.test(text)) throw new Error(`${path} exports a variable; export a function`)
