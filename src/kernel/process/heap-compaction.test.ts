@@ -1,4 +1,5 @@
 // When the main thread's heap is compacted, and that the request reaches V8.
+// alone: it sets a flag of V8
 import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'

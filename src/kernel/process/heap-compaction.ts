@@ -1,7 +1,7 @@
 // Compacts the main thread's heap after it has grown, while the daemon is idle. V8 does so itself only a few seconds after the start,
 // before most garbage exists, and after a growth of 10 MB. Its flags for this are no alternative: they apply to the
 // packet workers too, and they make V8 reject the compiled code of Node's own modules, which slows every start.
-import { getHeapStatistics } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import koffi from 'koffi'
 import { type Cancel, systemClock } from '../../base/clock.ts'
 
@@ -34,8 +34,13 @@ export function bindCollector(): (() => void) | null {
     const node = koffi.load(null)
     const isolate: unknown = node.func('void *_ZN2v87Isolate10GetCurrentEv()')()
     const notify = node.func('void _ZN2v87Isolate26MemoryPressureNotificationENS_19MemoryPressureLevelE(void *, int)')
-    // From another thread, V8 schedules the collection. A direct call would start it on koffi's own stack.
-    return () => notify.async(isolate, PRESSURE_MODERATE, () => {})
+    return () => {
+      // Otherwise a function that has run a few times keeps its machine code, and with it its bytecode. The flag is set
+      // this late because V8 then rejects cached bytecode. It stays set: clearing it during a collection is not safe.
+      setFlagsFromString('--flush-baseline-code')
+      // From another thread, V8 schedules the collection. A direct call would start it on koffi's own stack.
+      notify.async(isolate, PRESSURE_MODERATE, () => {})
+    }
   } catch {
     return null
   }
