@@ -25,9 +25,14 @@ type TapArea = {
   writes: BatchedWrites | null
 }
 
-export function makeTapArea(ring: Ring): TapArea {
+/** The room that TAPs are read into. */
+export function makeTapFrames(ring: Ring): number {
+  return makeAddressedRoom(ring, AREA_OCTETS)
+}
+
+export function makeTapArea(ring: Ring, frames = makeTapFrames(ring)): TapArea {
   const area = {
-    frames: makeAddressedRoom(ring, AREA_OCTETS),
+    frames,
     vectors: makeAddressedRoom(ring, (1 + PIECES_MAX) * IOVEC_OCTETS),
     reads: null,
     writes: null,

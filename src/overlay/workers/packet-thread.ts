@@ -7,19 +7,22 @@ import { assert } from '../../base/assert.ts'
 import { monotonicOffsetMs, sharedClockOffsetMicros, systemClock } from '../../base/clock.ts'
 import { KernelError } from '../../base/errors.ts'
 import { familyOf } from '../../base/ip.ts'
-import { makeArena } from '../../kernel/io/arena.ts'
+import { HUGE_PAGE_BYTES, makeArena, makeHugePage } from '../../kernel/io/arena.ts'
 import { DualStackPort } from '../../kernel/io/dual-stack-port.ts'
 import { Epoll } from '../../kernel/io/epoll.ts'
 import { wake } from '../../kernel/io/eventfd.ts'
 import { GsoTunPort } from '../../kernel/io/gso-tun-port.ts'
+import { IdleCompaction, makeHeapCompact } from '../../kernel/io/idle-compaction.ts'
 import { Ipv6Vteps, isUnknownSender } from '../../kernel/io/ipv6-vteps.ts'
 import type { Underlay } from '../../kernel/io/port.ts'
 import { Priority } from '../../kernel/io/priority.ts'
 import { makeRoom } from '../../kernel/io/ring.ts'
 import { makeStamp } from '../../kernel/io/stamp.ts'
-import { makeTapArea, TapPort } from '../../kernel/io/tap.ts'
+import { makeTapArea, makeTapFrames, TapPort } from '../../kernel/io/tap.ts'
 import { BatchedReads, BatchedWrites } from '../../kernel/io/tap-batches.ts'
-import { makeSenderAddress, makeUdpArea, makeUdpArea6, UdpPort } from '../../kernel/io/udp-port.ts'
+import {
+  makeSenderAddress, makeUdpArea, makeUdpArea6, RECEIVE_BATCH, SLOT_OCTETS, UdpPort,
+} from '../../kernel/io/udp-port.ts'
 import { Uring, URING_ENTRIES } from '../../kernel/io/uring.ts'
 import { openUringQueues } from '../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../kernel/libcrypto.ts'
@@ -53,8 +56,13 @@ assert(parentPort !== null, 'packet-thread.ts is started as a worker')
 const control = parentPort
 // In a takeover, forwarding pauses from the arrival of the spec, so whatever does not need it comes first.
 const ring = makeArena()
-const tapArea = makeTapArea(ring)
+const freeFrames = makeHugePage(ring)
+const tapFrames = makeTapFrames(ring)
+const tapFramesEnd = ring.reserved[0]!
 const udpArea = makeUdpArea(ring)
+assert(udpArea.receive.slots === tapFramesEnd && RECEIVE_BATCH * SLOT_OCTETS >= HUGE_PAGE_BYTES,
+  'the huge page holds only frames')
+const tapArea = makeTapArea(ring, tapFrames)
 flushCompileCache() // the next start need not load the TypeScript compiler
 if (workerData === undefined) say({ type: 'loaded' })
 const spec = (workerData ?? awaitMessage()) as WorkerSpec
@@ -87,6 +95,7 @@ const gsoPort = new GsoTunPort(ring, vteps)
 const probeAt = makeRoom(ring, PROBE_ROOM_BYTES)
 const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
 const epoll = new Epoll(ring, spec.spinMicros)
+const compaction = new IdleCompaction(compact)
 /** The TAPs that this worker owns, by descriptor, and those of them that are in use, by slot. */
 const taps = new Map<number, TapPort>()
 const ports = new Map<number, { portId: number; tap: TapPort }>()
@@ -112,13 +121,21 @@ function openPorts(): Underlay {
 function run(): void {
   for (;;) {
     const woken = breathe(plane, epoll, faults.waitMs(priority.waitMs(longestWaitMs(plane))))
-    priority.update(plane.nowMs, plane.counters[COUNT_TAP_IN]! + plane.counters[COUNT_UNDERLAY_IN]! | 0, ring.flowBits)
+    const frames = plane.counters[COUNT_TAP_IN]! + plane.counters[COUNT_UNDERLAY_IN]! | 0
+    priority.update(plane.nowMs, frames, ring.flowBits)
     epoll.maySpin = !priority.isRealtime
     faults.letGo()
     if (plane.deadSlot >= 0) buryPort(plane.deadSlot, plane.deadErrno)
     if (plane.probes.count > 0) tellProbes()
     if (woken && !takeMessages()) return
+    compaction.update(plane.nowMs, frames)
   }
+}
+
+function compact(): boolean {
+  if (ring.backlog[0] !== 0) return false
+  freeFrames()
+  return makeHeapCompact()
 }
 
 /** Packets that are already queued would be dropped without the tables. Returns false if told to stop instead. */
