@@ -17,12 +17,13 @@ export const WARM_UP_MS = START_DELAY_MS + 30_000
 /** As timers.reconcileSeconds. */
 const WINDOW_MS = 10_000
 const WINDOWS = 2
+const SHELLS = /task-shim\.sh|\0tapmesh-(?:logs|trigger)\0/
 
-/** The /proc directories of the daemon, the log copier and the shims, but not of the tasks' own programs. */
+/** The /proc directories of the daemon, the log copier or its waiter, and the shims, but not of the tasks' own programs. */
 export function processesOf(lab: Lab, node: string): string[] {
   const proc = lab.path(node, '/proc')
   const found = readdirSync(proc).filter(name => /^\d+$/.test(name)).map(pid => `${proc}/${pid}`).filter(path =>
-    readOrEmpty(`${path}/comm`).startsWith('tapmesh') || readOrEmpty(`${path}/cmdline`).includes('task-shim.sh')
+    readOrEmpty(`${path}/comm`).startsWith('tapmesh') || SHELLS.test(readOrEmpty(`${path}/cmdline`))
   )
   if (found.length < TASKS_PER_NODE + 2) throw new BenchError(`${node} has only ${found.length} tapmesh processes`)
   return found
@@ -37,6 +38,11 @@ function cpuMsOf(processes: readonly string[]): number {
 export function memoryOf(processes: readonly string[]): Record<'anonymous' | 'file', number> {
   const { fileBytes, privateBytes } = proportionalMemory(processes.map(path => readOrEmpty(`${path}/smaps`)))
   return { anonymous: privateBytes / 1e6, file: fileBytes / 1e6 }
+}
+
+/** The private memory of the daemon alone. */
+function daemonMegabytes(processes: readonly string[]): number {
+  return memoryOf(processes.filter(path => readOrEmpty(`${path}/comm`) === 'tapmesh\n')).anonymous
 }
 
 export async function startTasks(lab: Lab): Promise<void> {
@@ -77,6 +83,7 @@ async function measure(lab: Lab): Promise<Figures> {
     megabytes: mean('anonymous') + mean('file'),
     anonymousMegabytes: mean('anonymous'),
     fileMegabytes: mean('file'),
+    daemonMegabytes: median(nodes.map(daemonMegabytes)),
   }
 }
 
@@ -113,6 +120,11 @@ export const footprint: Measurement = {
   targets: (own, other) =>
     other === undefined ? [] : [
       { what: 'idle CPU, against the other tree', value: own.cpuMsPerSecond! / other.cpuMsPerSecond!, max: 0.6 },
+      {
+        what: 'private memory of the daemon, against the other tree',
+        value: own.daemonMegabytes! / other.daemonMegabytes!,
+        max: 0.85,
+      },
       { what: 'proportional memory, against the other tree', value: own.megabytes! / other.megabytes!, max: 0.8 },
     ],
 }
