@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import test from 'ava'
+import { HAS_CHANGED_V8_FLAGS } from '../../../src/base/changed-flags.ts'
 import { writeBundles } from './build.ts'
 import { CodeCache } from './code-cache.ts'
 
@@ -125,6 +126,21 @@ test('the cache is written at exit, once more after a complete start, and then o
   }
   run(dist)
   t.deepEqual(['command', 'start', 'start', 'command'].map(written), [0, 3, 0, 0])
+})
+
+test('a process that has changed a flag of V8 leaves the cache to the next start', async t => {
+  const dist = await bundled({ 'src/errors.ts': `${PROGRAM['src/errors.ts']}
+    import { setFlagsFromString } from 'node:v8'
+    import { setEnvironmentData } from 'node:worker_threads'
+    if (process.argv[2] === 'flag') {
+      setEnvironmentData('${HAS_CHANGED_V8_FLAGS}', true)
+      setFlagsFromString('--flush-baseline-code')
+    }` })
+  run(dist, 'start')
+  const contents = () => cacheFiles(dist).map(file => readFileSync(file, 'base64'))
+  const before = contents()
+  t.regex(run(dist, 'flag').stdout, OUTPUT)
+  t.deepEqual(contents(), before)
 })
 
 test('a damaged cache is replaced, and one that cannot be written is ignored', async t => {

@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
+import { HAS_CHANGED_V8_FLAGS } from '../../../src/base/changed-flags.ts'
 import { CodeCache } from './code-cache.ts'
 import { type ChunkFunction, type Extent, type Index, INDEX_OFFSET } from './format.ts'
 import { freeReadBuffer, readAt } from './read.ts'
@@ -53,6 +54,7 @@ function save(isFinal: boolean): void {
   if (isFinal) freeReadBuffer()
   // Files of root in another user's package would keep that user from removing it.
   if (unsaved.size === 0 || fstatSync(fd).uid !== process.geteuid!()) return
+  if (process.getBuiltinModule('node:worker_threads').getEnvironmentData(HAS_CHANGED_V8_FLAGS) === true) return
   for (const [name, { isCached, script }] of unsaved) {
     if (isCached && !isFinal) continue
     cache?.write(`${BUILD.name}.${name}`, index.chunks[name]!.checksum, isFinal, () => script.createCachedData())

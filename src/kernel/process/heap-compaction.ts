@@ -2,7 +2,9 @@
 // before most garbage exists, and after a growth of 10 MB. Its flags for this are no alternative: they apply to the
 // packet workers too, and they make V8 reject the compiled code of Node's own modules, which slows every start.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { setEnvironmentData } from 'node:worker_threads'
 import koffi from 'koffi'
+import { HAS_CHANGED_V8_FLAGS } from '../../base/changed-flags.ts'
 import { type Cancel, systemClock } from '../../base/clock.ts'
 
 /** A new node is about to join and to start tasks. It would have to compile the discarded bytecode again for that. */
@@ -37,6 +39,7 @@ export function bindCollector(): (() => void) | null {
     return () => {
       // Otherwise a function that has run a few times keeps its machine code, and with it its bytecode. The flag is set
       // this late because V8 then rejects cached bytecode. It stays set: clearing it during a collection is not safe.
+      setEnvironmentData(HAS_CHANGED_V8_FLAGS, true)
       setFlagsFromString('--flush-baseline-code')
       // From another thread, V8 schedules the collection. A direct call would start it on koffi's own stack.
       notify.async(isolate, PRESSURE_MODERATE, () => {})
