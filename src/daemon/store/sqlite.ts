@@ -1,5 +1,5 @@
 // An SQLite file that is created whole or not at all, has one user, and is left as it is when it is corrupt.
-import { accessSync, closeSync, constants, fsyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs'
+import { accessSync, closeSync, constants, fsyncSync, openSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { replaceWith } from '../../base/atomic-files.ts'
@@ -7,6 +7,7 @@ import { saveWith, syncDescriptor, syncPath } from '../../base/durable-files.ts'
 import { ConfigError, TapmeshError } from '../../base/errors.ts'
 import { errnoName, isThere, StorageError, unwritable } from '../../base/storage-error.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
+import { type WalPages, writePages } from './wal-pages.ts'
 
 /** Primary result codes of SQLite, and what it was that the system refused. */
 const SQLITE_BUSY = 5
@@ -37,8 +38,8 @@ export class Database {
   #isCheckpointing = false
   /** SQLite takes the log for obsolete, but the file is not on disk yet. A transaction would overwrite the log. */
   #isFileUnsynced = false
-  /** After a failed sync, which Linux does not repeat: the content to write again. */
-  #lostContent: Uint8Array | null = null
+  /** After a failed sync, which Linux does not repeat: the pages to write again. */
+  #lostPages: WalPages | null = null
 
   /**
    * Opens the file, or creates it if there is none.
@@ -157,11 +158,12 @@ export class Database {
   async #copyLog(): Promise<boolean> {
     this.#fd ??= openSync(this.path, 'r+')
     await Promise.all([syncPath(`${this.path}-wal`, 'data'), syncPath(dirname(this.path))])
-    // After a failed sync it would be too late: the kernel may have dropped the pages.
-    const content = this.#lostContent ?? this.serialize()
+    // After a failed sync it would be too late: the kernel may have dropped the pages, also those of the log.
+    const log = this.#lostPages?.log ?? readFileSync(`${this.path}-wal`)
+    let frames: number
     try {
       this.#sqlite.exec('PRAGMA synchronous = OFF')
-      this.all('PRAGMA wal_checkpoint(PASSIVE)')
+      frames = Number(this.all('PRAGMA wal_checkpoint(PASSIVE)')[0]!['log'])
     } catch {
       return false
     }
@@ -169,18 +171,17 @@ export class Database {
     try {
       await syncDescriptor(this.#rewriteLost(), 'data')
     } catch (error) {
-      this.#lostContent = content
+      this.#lostPages ??= { log, frames }
       throw error
     }
     this.#isFileUnsynced = false
-    this.#lostContent = null
+    this.#lostPages = null
     return true
   }
 
   /** @returns the descriptor to sync */
   #rewriteLost(): number {
-    const content = this.#lostContent ?? new Uint8Array()
-    for (let at = 0; at < content.length;) at += writeSync(this.#fd!, content, at, content.length - at, at)
+    if (this.#lostPages !== null) writePages(this.#fd!, this.#lostPages)
     return this.#fd!
   }
 

@@ -82,6 +82,7 @@ export class ClusterRecords extends KindMaps {
   /** Updated after `policies`. */
   readonly policyStamps: WatchedMap<bigint> = this.facts.policyStamps
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
+  readonly #endpointsIn = this.endpoints.index(({ hidden, network }) => hidden ? null : network)
   #family: Family = 4
   #localPaths: ReadonlyMap<string, string> = new Map()
 
@@ -138,7 +139,7 @@ export class ClusterRecords extends KindMaps {
 
   /** The endpoints of a network that are there now. */
   endpointsOf(networkId: string): Known<EndpointRow>[] {
-    return [...this.endpoints.values()].filter(one => one.network === networkId && !one.hidden)
+    return [...this.#endpointsIn(networkId).values()]
   }
 
   roleOf(nodeId: string): RoleState {
