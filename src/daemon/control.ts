@@ -34,7 +34,7 @@ import type { Lookups } from './network/fqdn/lookups.ts'
 import type { Connections } from './network/policy/connections.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 import type { Attachments } from './runtime/tasks/attachments.ts'
-import { networkLacks, type Networks, networkServices, pruneNetworks } from './network/networks/networks.ts'
+import { networkLacks, type Networks, networkServices, occupiedNetworks, pruneNetworks } from './network/networks/networks.ts'
 import { makeEcho } from './diagnostics/ping/ping.ts'
 import { makePackets } from './diagnostics/packets/control.ts'
 import { findAnyTask } from './store/find-task.ts'
@@ -152,6 +152,7 @@ export function makeControl(parts: Parts) {
     removeNetwork: (which: string) => changes.run(() => networks.remove(which)),
     networkServices: (which: string) => gatewayNetwork(parts, which) === undefined
       ? networkServices(parts, networks.find(which)) : [],
+    occupiedNetworks: () => occupiedNetworks(parts),
     connectTask: async (which: string, { task, ...wanted }: ConnectSpec) => {
       attachments.checkAttachable(which)
       const asked = { ...wanted, network: networks.find(which).id }
@@ -297,8 +298,8 @@ function queueDropsOf({ plane, state }: Parts): number {
 
 function endpointsOf({ plane, state }: Parts): EndpointView[] {
   return state.tasks.list().flatMap(task => task.endpoints.flatMap(endpoint => {
-    const network = plane.networksInUse().find(one => one.id === endpoint.network)
-    return network === undefined ? [] : [endpointView(task, endpoint, network)]
+    const network = state.networks.get(endpoint.network)
+    return network === undefined ? [] : [endpointView(task, endpoint, plane.inUse(network))]
   }))
 }
 

@@ -41,6 +41,8 @@ export const NETWORK_ROUTES: readonly Route[] = [
 
 function list({ control, query }: Context): object[] {
   const isBuiltIn = (network: ListedNetwork): boolean => network.vni === 0
+  let occupied: ReadonlySet<string> | undefined
+  const isOccupied = ({ id }: ListedNetwork): boolean => (occupied ??= control.occupiedNetworks()).has(id)
   const tests: FilterTests<ListedNetwork> = {
     id: (network, value) => network.id.startsWith(value),
     name: nameFilter(),
@@ -49,7 +51,7 @@ function list({ control, query }: Context): object[] {
     label: (network, value) => hasLabel(network.labels, value),
     type: (network, value) => isBuiltIn(network) === (value === 'builtin'),
     dangling: (network, value) => booleanFilter('dangling', value)
-      === (!isBuiltIn(network) && !network.ingress && control.networkServices(network.id).length === 0),
+      === (!isBuiltIn(network) && !network.ingress && !isOccupied(network)),
   }
   const filters = parseFilters(query, Object.keys(tests))
   const type = filters.get('type')?.find(value => value !== 'builtin' && value !== 'custom')

@@ -577,6 +577,16 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
   ]
 }
 
+/** The IDs of the networks for which networkServices() is not empty. */
+export function occupiedNetworks({ plane, state }: Parts): Set<string> {
+  const local = state.networks.list().filter(({ scope }) => state.link === null || scope === 'local')
+  const ids = local.map(({ id }) => id).filter(id => state.endpointsIn(id).size > 0)
+  if (state.link === null) return new Set(ids)
+  const { services, tasks } = plane.publisher.directory.update()
+  const members = [...services.values(), ...[...tasks.values()].filter(({ slot }) => slot === '')]
+  return new Set([...ids, ...members.map(({ network }) => network)])
+}
+
 /**
  * Removes networks that no task, service or host uses, and returns their names. The network of
  * published ports is nobody's to remove.

@@ -49,9 +49,9 @@ export function serviceView(records: ClusterRecords, service: NamedService): Ser
     previous: previous === undefined ? null : shownSpec(previous.spec),
     networks: spec.task.networks.filter(one => !isIngress(records, one.id)).map(({ id: network }) =>
       ({ id: network, name: records.networks.get(network)?.name ?? network })),
-    vips: vipsOf(records, id),
+    vips: vipsOf(records, service),
     running: tasks.filter(task => task.state === 'running' && task.desired === 'running').length,
-    wanted: wantedSlots(service, nodeFacts(records).filter(node => node.isAlive)).length,
+    wanted: wantedSlots(service, spec.mode === 'global' ? nodeFacts(records).filter(node => node.isAlive) : []).length,
     ...hasGaps(slotNumbers(service)) && { slots: wantedSlots(service, []).map(Number) },
     completed: completed.size,
     ...isJob(service) && jobStatus(records.facts, id),
@@ -220,13 +220,15 @@ function isIngress({ networks }: ClusterRecords, id: string): boolean {
   return networks.get(id)?.vni === VNI_INGRESS
 }
 
-/** Also the one on the ingress network. */
-function vipsOf(records: ClusterRecords, service: string): ServiceView['vips'] {
-  return [...records.networks].flatMap(([network, row]) => {
-    const lease = records.leases.get(leaseKey(network, { kind: 'vip', service }))
-    if (lease === undefined) return []
-    return [{ network, ...cidrsOf(row, lease.address) }]
+/** Also the one on the ingress network. The oldest network comes first. */
+function vipsOf({ leases, networks }: ClusterRecords, { id, spec }: NamedService): ServiceView['vips'] {
+  const attached = spec.task.networks.flatMap(({ id: network }) => {
+    const row = networks.get(network)
+    const lease = leases.get(leaseKey(network, { kind: 'vip', service: id }))
+    return row === undefined || lease === undefined ? [] : [{ network, row, lease }]
   })
+  return attached.sort((a, b) => compareText(a.row.createdAt, b.row.createdAt))
+    .map(({ lease, network, row }) => ({ network, ...cidrsOf(row, lease.address) }))
 }
 
 function cidrsOf(network: Subnets, address: string): { address: string; address6?: string } {

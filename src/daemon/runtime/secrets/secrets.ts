@@ -3,11 +3,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
+import { MultiMap } from '../../../base/multi-map.ts'
 import { contentId } from '../../../cluster/secrets/content-id.ts'
 import {
   CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind, CONTENTS_MAX,
 } from '../../../cluster/secrets/limits.ts'
-import { uses } from '../../../cluster/secrets/rights.ts'
 import { CONTENT_NAME, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
@@ -39,7 +39,8 @@ export class Secrets {
 
   list(kind: ContentKind): SecretView[] {
     const link = this.#needed()
-    return namedOf(link, kind).map(one => viewOf(link, kind, one))
+    const users = usersByName(link, kind)
+    return namedOf(link, kind).map(one => viewOf(link, kind, one, users))
   }
 
   get(kind: ContentKind, which: string): SecretView {
@@ -173,23 +174,28 @@ function namedOf({ records }: ClusterLink, kind: ContentKind): Named[] {
     .sort((a, b) => a.name < b.name ? -1 : 1)
 }
 
-function viewOf(link: ClusterLink, kind: ContentKind, row: Named): SecretView {
+function viewOf(link: ClusterLink, kind: ContentKind, row: Named, users = usersByName(link, kind)): SecretView {
   const { createdAt, id, labels, name, octets, templateDriver, updatedAt, version } = row
   return { id, name, labels, octets, createdAt: new Date(createdAt).toISOString(),
     ...updatedAt !== undefined && { updatedAt: new Date(updatedAt).toISOString() },
     ...version !== undefined && { version },
     ...templateDriver && { templateDriver },
-    services: usersOf(link, kind, name) }
+    services: users.get(name).toSorted() }
 }
 
 /** While an update is in progress, the service may roll back, so its previous spec counts too. */
-function usersOf({ records }: ClusterLink, kind: ContentKind, name: string): string[] {
-  return [...records.services].filter(([key]) => !key.includes('/')).filter(([id, { spec }]) => {
+function usersByName({ records }: ClusterLink, kind: ContentKind): MultiMap<string, string> {
+  const users = new MultiMap<string, string>()
+  for (const [id, { spec }] of records.services) {
+    if (id.includes('/')) continue
     const state = records.rollouts.get(id)?.state ?? 'completed'
     const isOver = state === 'completed' || state === 'rollback_completed'
     const before = isOver ? undefined : records.services.get(previousKey(id))?.spec
-    return uses(spec, kind, name) || before !== undefined && uses(before, kind, name)
-  }).map(([, { spec }]) => spec.name).sort()
+    for (const one of [spec, before]) {
+      for (const { name } of one?.task[`${kind}s`] ?? []) users.toggle(name, spec.name, true)
+    }
+  }
+  return users
 }
 
 function checkInput(kind: ContentKind, name: string, content: Uint8Array): void {

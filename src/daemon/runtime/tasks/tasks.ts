@@ -592,7 +592,9 @@ export class Tasks {
   #viewOf(task: TaskRecord): TaskView {
     const { cgroup, directory, limiting } = this.#homeOf(task)
     const cgroups = task.pid === null ? [] : [...cgroup === null ? [] : [cgroup], ...limiting]
-    return taskView(task, this.#parts.plane.networksInUse(), this.#parts.state.wayOut, { directory, cgroups,
+    const { plane, state } = this.#parts
+    const networks = task.endpoints.flatMap(({ network }) => state.networks.get(network) ?? []).map(one => plane.inUse(one))
+    return taskView(task, networks, this.#parts.state.wayOut, { directory, cgroups,
       health: this.health.of(task.id), dataOf: name => this.volumes.dataOf(name) },
     this.#parts.state.link?.records.services)
   }
