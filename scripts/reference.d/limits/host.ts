@@ -1,12 +1,13 @@
 // User-visible limits: node.
 import { UNKNOWN_GRACE_MS } from '../../../src/daemon/runtime/tasks/remnants.ts'
+import { parsePrefix } from '../../../src/base/ip.ts'
 import { name } from '../../../src/base/schemas.ts'
 import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/http/listener.ts'
 import { START_PROCESSOR_MS_MAX, START_SILENCE_MS } from '../../../src/api/server/service-life.ts'
 import { DELAY_FACTOR, HALF_LIFE_MS, STARTUP_FACTOR, WATCHDOG_MS_MAX } from '../../../src/api/server/watchdog-timeout.ts'
-import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
-import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
+import { capacityOf, POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
+import { FIRST_SUBNET, INGRESS_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { VTEPS_MAX } from '../../../src/daemon/network/underlay/vteps.ts'
 import { CANDIDATES } from '../../../src/daemon/network/networks/gateway-subnet.ts'
 import { ROUTES_LISTED_MAX } from '../../../src/daemon/network/networks/route-subnets.ts'
@@ -38,6 +39,9 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Automatically chosen subnets', `${FIRST_SUBNET} to ${LAST_SUBNET}`,
     'Error; specify `--subnet`.'],
   ['Addresses in use in a network', count(POOL_TAKEN_MAX), ERROR],
+  ['Nodes, services with published ports and their tasks, in the default `ingress` subnet',
+    count(capacityOf(parsePrefix(INGRESS_SUBNET))),
+    'Tasks wait, and new nodes serve no port; [enlarge it](../how-to/publish-ports.md#enlarge-the-ingress-network).'],
   ['Address reuse delay (`addresses.restSeconds`)', duration(REST_MS),
     'Until it expires, a released address is allocated only on request (`ip=`).'],
   ['Automatically chosen egress subnets', `${count(CANDIDATES.length)}, from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)}`,

@@ -62,6 +62,8 @@ export const networkCreate = z.strictObject({
     .describe('Encrypt traffic between nodes; also allows creating an encrypted "ingress" network'),
   ingress: z.boolean().optional().describe('Create the network of published ports. It is always named "ingress"; '
     + 'another `name` becomes an alias'),
+  replace: z.boolean().optional().describe('With `ingress`: if that network exists, give it `subnet` and `gateway` '
+    + 'while ports stay published'),
   expose: z.boolean().optional().describe('Expose the network on every node, including nodes that join later'),
   defaultDeny: z.boolean().optional()
     .describe('Tasks on this network accept only the connections that a policy allows; requires a cluster'),

@@ -14,7 +14,7 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  * 6. The managers' rows carry their position in the log.
  * 7. Floating addresses, and services that prefer the nearest task.
  * 8. Services that behave as in Swarm where level 7 differs: see FEATURES.
- * 9. Nodes pull the tag of a service.
+ * 9. Nodes pull the tag of a service, and the ingress network can get another subnet.
  */
 export const FEATURE_LEVEL = 9
 
@@ -82,6 +82,8 @@ export const FEATURES = {
   floatingWithoutMajority: 8,
   /** Services with `pullsTag`. An older node would run its own copy of the image, however old. */
   tagPulls: 9,
+  /** Another subnet for an ingress network that is in use. An older node would leave tasks their old addresses too. */
+  ingressSubnet: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

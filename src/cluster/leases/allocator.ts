@@ -7,8 +7,8 @@ import { type LimitError, TapmeshError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
 import type { Range } from '../../base/ranges.ts'
 import type { Subnets } from '../networks/dual-stack.ts'
-import { REST_MS } from '../networks/ipam.ts'
-import { reservedRanges } from '../networks/permitted.ts'
+import { capacityOf, type PoolUsage, REST_MS } from '../networks/ipam.ts'
+import { isInRanges, reservedRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import { type AddressInUse, ByAddress, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
 import { chosenBy, compareWants, type Want } from './wants.ts'
@@ -40,7 +40,7 @@ type LeaseMove = Readonly<{ key: string; before: string; address: string }>
 
 export type LeaseStep = Readonly<{
   writes: readonly LeaseWrite[]
-  /** Holders that had the address of an earlier one, and have another now. */
+  /** Holders that had the address of an earlier one, or one of a former subnet, and have another now. */
   moved: readonly LeaseMove[]
   /** The holders that the step could not give an address: by key, each with the reason. */
   lacks: ReadonlyMap<string, string>
@@ -106,6 +106,22 @@ export class NetworkLeases {
   get isEmpty(): boolean {
     return this.#network === null && this.#wants.size + this.#leases.byKey.size + this.#inUse.byKey.size === 0
       && this.#permitted.size === 0
+  }
+
+  /** Permitted addresses count as used. */
+  usage(nowMs: number, restMs: number): PoolUsage {
+    if (this.#network === null) return { used: 0, resting: 0, capacity: 0 }
+    const subnet = parsePrefix(this.#network.subnet)
+    const reserved = this.#reservedIn(this.#network)
+    const usage = { used: 0, resting: 0, capacity: capacityOf(subnet) }
+    for (const { first, last } of reserved) usage.used += Number(last - first) + 1
+    for (const lease of this.#leases.byKey.values()) {
+      const address = parseAddress(lease.address)
+      if (!subnet.contains(address) || isInRanges(reserved, address)) continue
+      if (!lease.freed) usage.used += 1
+      else if (restsUntilMs(lease, restMs) > nowMs) usage.resting += 1
+    }
+    return { ...usage, used: Math.min(usage.used, usage.capacity) }
   }
 
   setNetwork(network: LeaseFacts['network']): boolean {
@@ -192,7 +208,7 @@ export class NetworkLeases {
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
       gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share, mayBorrow,
-      chosen: this.#chosen, reserved: this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network),
+      chosen: this.#chosen, reserved: this.#reservedIn(network),
       nowMs, restMs, full: this.#full?.error ?? null })
     for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
       const { key } = want
@@ -235,6 +251,10 @@ export class NetworkLeases {
     for (const key of deferred) this.#backlog.add(key)
     for (const { key } of writes) due.mark(key)
     return { writes, moved, lacks, unwanted: this.#unwanted, nextMs: this.#backlog.size > 0 ? nowMs : due.nextMs }
+  }
+
+  #reservedIn(network: Subnets): readonly Range[] {
+    return this.#reserved ??= reservedRanges([...this.#permitted.values()].flat(), network)
   }
 
   /** When the next reuse delay ends. */

@@ -3,6 +3,7 @@
 import { Agenda } from '../../base/agenda.ts'
 import { parsePrefix } from '../../base/ip.ts'
 import type { Watched } from '../../base/watched-map.ts'
+import type { PoolUsage } from '../networks/ipam.ts'
 import { VNI_INGRESS } from '../networks/subnets.ts'
 import type { ClusterFacts, NodeFact } from '../services/facts.ts'
 import { leaseKey, parseLeaseKey, type RequestRow } from '../services/rows.ts'
@@ -127,6 +128,10 @@ export class LeaseBook {
     return { ...(this.#networks.get(networkId) ?? new NetworkLeases()).facts,
       refusalOf: want => this.#refusalOf(networkId, want),
       ...allocator === null ? { share: null } : this.#shareOf(networkId, allocator) }
+  }
+
+  usageOf(networkId: string, wallMs: number, restMs: number): PoolUsage {
+    return (this.#networks.get(networkId) ?? new NetworkLeases()).usage(wallMs, restMs)
   }
 
   /**

@@ -24,7 +24,7 @@ export type PoolState = Readonly<{
   resting?: readonly (readonly [address: IpAddress, untilMs: number])[]
 }>
 
-type PoolUsage = Readonly<{ used: number; resting: number; capacity: number }>
+export type PoolUsage = Readonly<{ used: number; resting: number; capacity: number }>
 
 /** @throws UsageError when a network cannot live in this subnet */
 export function checkPoolSubnet(subnet: Prefix): void {
@@ -36,6 +36,11 @@ export function checkPoolSubnet(subnet: Prefix): void {
     const rule = `use a prefix length from ${POOL_PREFIX_MIN} to ${POOL_PREFIX_MAX}`
     throw new UsageError(`subnet ${subnet} is too ${fault}; ${rule}`)
   }
+}
+
+/** How many addresses a subnet can allocate: all but the network address, the broadcast address and the gateway. */
+export function capacityOf(subnet: Prefix): number {
+  return Math.min(Number(subnet.size) - 3, POOL_TAKEN_MAX)
 }
 
 /** The addresses of one subnet. Times are those of one monotonic clock, in milliseconds. */
@@ -63,8 +68,7 @@ export class AddressPool {
     this.subnet = subnet
     this.gateway = gateway
     this.#restMs = restMs
-    // Network address, broadcast address and gateway.
-    this.#capacity = Math.min(Number(subnet.size) - 3, POOL_TAKEN_MAX)
+    this.#capacity = capacityOf(subnet)
     this.#checkHost(gateway, 'gateway')
     this.#last = subnet.first
     if (state === undefined) return

@@ -31,7 +31,7 @@ export const VNI_MAX = 0xffffff
 /** Kept for the ingress network, as Docker Swarm does. */
 export const VNI_INGRESS = 4096
 export const INGRESS_NETWORK = 'ingress'
-const INGRESS_SUBNET = '10.0.0.0/24'
+export const INGRESS_SUBNET = '10.0.0.0/24'
 const VNI_FIRST = 4097
 
 /** Where no host can have an address: RFC 6890 section 2.2.2, RFC 5771. */

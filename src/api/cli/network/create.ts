@@ -21,6 +21,7 @@ type Options = {
   attachable?: boolean
   internal?: boolean
   ingress?: boolean
+  replace?: boolean
   expose?: boolean
   defaultDeny?: boolean
   /** Commander's name of the option --attachable=false. */
@@ -53,6 +54,8 @@ export function define(command: Command): void {
     .option('--internal', 'give tasks no egress through this network')
     .option('--ingress', 'create the network of published ports, after `tapmesh network rm ingress`; it is always named '
       + '"ingress", and another name becomes an alias')
+    .option('--replace', 'with --ingress, give the existing network this --subnet and --gateway while ports stay '
+      + 'published; their open connections end unless the new subnet contains the old one')
     .option('--default-deny', 'its tasks accept only the connections that a policy allows, also on their other networks '
       + 'and published ports: see `tapmesh policy create`')
     .option('--expose', 'give every node access, as `tapmesh network expose` does')
@@ -68,6 +71,7 @@ export function define(command: Command): void {
       }
       const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
         ...ofOption, ...options.expose === true && { expose: true }, ...options.ingress === true && { ingress: true },
+        ...options.replace === true && { replace: true },
         ...encrypted && { encrypted }, ...(defaultDeny || options.defaultDeny === true) && { defaultDeny: true } }
       const { id, warnings = [] } = await clientOf(command).createNetwork(body)
       for (const warning of warnings) complain(warning)
@@ -75,5 +79,6 @@ export function define(command: Command): void {
     })
   addExample(command, 'tapmesh network create mynet', 'tapmesh network create --opt encrypted private',
     'tapmesh network create --ipv6 --subnet fd00:9::/64 dual',
-    'tapmesh network create --subnet 10.9.0.0/24 --vni 5000 --label team=blue mynet')
+    'tapmesh network create --subnet 10.9.0.0/24 --vni 5000 --label team=blue mynet',
+    'tapmesh network create --ingress --replace --subnet 10.11.0.0/16 ingress')
 }

@@ -79,8 +79,9 @@ export const DOCTOR_CHECKS = [
     description: 'Reports a floating address that no node holds, with the reason, one that another host uses too, '
       + 'and a holder that lacks a task, a port, its tunnels or its LAN; warns if only one node can hold it, or if '
       + 'another is cut off from the LAN.' },
-  { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
-    description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
+  { id: 'subnets', severity: 'warning', scope: 'node', title: 'networks have free addresses, and overlap no host route',
+    description: 'Reports overlay subnets that hide a route or address of the host from tasks, and networks in which '
+      + '80% of the addresses are in use.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',
     description: 'Reports a network with CNI containers that is not exposed, and one that could not be exposed.' },
   { id: 'sources', severity: 'warning', scope: 'node', title: 'tasks use only permitted source addresses',

@@ -2,7 +2,7 @@
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
 import { NotFoundError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { familyOf, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
 import { ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
@@ -10,7 +10,7 @@ import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
 import { makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
-import { deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
+import { addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { prepareIpv6, withRtnetlink } from '../../../overlay/interfaces.ts'
@@ -71,6 +71,8 @@ export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
       isIngress ? apply() : applied.once(`${device} ${setting}`, `${link.index} ${value}`, apply)
     let isUp = link.up
     await setMtu(rt, link, network, applied) // first, because a device below 1,280 bytes has no IPv6 settings
+    if (isIngress && !isInSubnet(endpoint, network)) return
+    if (isIngress && link.up && link.mac !== mac) await dropFormerAddress(rt, link)
     await once('ipv4', address, async () => {
       withNetns(netns, () => prepareIpv6(device)) // before it is up, so that the kernel creates no address
       await setLink(rt, device, { mac, up: true })
@@ -91,6 +93,19 @@ export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
         { address: ipv6Of(network, address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6 })
     })
   })
+}
+
+/** False while the ingress network changes its subnet, and only one of the lease and the network's row has arrived. */
+export function isInSubnet({ address }: EndpointRecord, { subnet }: NetworkRecord): boolean {
+  return parsePrefix(subnet).contains(parseAddress(address))
+}
+
+/** Its prefix length may be that of a former subnet. The MAC still shows which address it is, even after a crash. */
+async function dropFormerAddress(rt: Rtnetlink, link: Link): Promise<void> {
+  for (const { address, index, prefix } of await addresses(rt)) {
+    if (index !== link.index || familyOf(address) !== 4 || macOf(address) !== link.mac) continue
+    await deleteAddress(rt, index, `${address}/${prefix}`)
+  }
 }
 
 /** A task that configures its network may lower the MTU until the network's changes. A larger one cannot work. */
@@ -124,7 +139,7 @@ export async function setEndpointMtu(netns: string, endpoint: EndpointRecord, ne
 export async function answerDatagrams({ state }: Readonly<{ state: NodeState }>, task: TaskRecord): Promise<void> {
   const ingress = state.networks.list().find(({ vni }) => vni === VNI_INGRESS)
   const endpoint = task.endpoints.find(({ network }) => network === ingress?.id)
-  if (ingress === undefined || endpoint === undefined) return
+  if (ingress === undefined || endpoint === undefined || !isInSubnet(endpoint, ingress)) return
   const isDualStack = task.endpoints.some(({ network }) => state.networks.get(network)?.subnet6 !== undefined)
   const ports = datagramPorts(state, task)
   await withRtnetlink(netnsOf(task), async rt => {

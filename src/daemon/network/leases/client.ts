@@ -13,7 +13,7 @@ import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/service
 import type { Write } from '../../../cluster/tables/events.ts'
 import { WAITS_FOR } from '../../store/replica/state.ts'
 import type { Networks } from '../networks/networks.ts'
-import { followSubnets6, renumber } from './renumber.ts'
+import { followIngressSubnet, followSubnets6, renumber } from './renumber.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
@@ -58,6 +58,7 @@ export class AddressClient {
     this.#retry = new Throttle(parts.clock, () => this.follow())
     this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
     followSubnets6(parts)
+    followIngressSubnet(parts)
     this.#exposuresOf = parts.state.exposures.index(({ lease }) => lease)
     parts.state.exposures.watch((_, after, before) => {
       for (const one of [after, before]) if (one?.lease) this.#changed.add(one.lease)
@@ -250,11 +251,19 @@ export class AddressClient {
     const { log } = this.#parts
     // Surely: were it refused, nobody would ask again.
     void this.#parts.changes.runSurely(async () => {
-      for (const { address, endpoint, task } of [...this.#moved].flatMap(key => this.#movesOf(key))) {
-        await renumber(this.#parts, this.#parts.networks, task, endpoint, address)
+      // This also visits the leases that move meanwhile. The reconciler completes what fails.
+      for (const key of this.#moved) {
+        this.#moved.delete(key)
+        for (const { address, endpoint, task } of this.#movesOf(key)) {
+          await renumber(this.#parts, this.#parts.networks, task, endpoint, address)
+            .catch(err => log.error({ task: task.name, err }, 'failed to change the address of a task'))
+        }
       }
-    }).catch(error => log.error({ err: error }, 'failed to replace a duplicate address'))
-      .finally(() => { this.#isSettling = false })
+      this.#isSettling = false
+    }).catch(err => {
+      this.#isSettling = false
+      log.error({ err }, 'failed to change the addresses of tasks')
+    })
   }
 
   #movesOf(key: string): (TaskEndpoint & { address: string })[] {

@@ -1,7 +1,8 @@
 // Addresses in networks of the cluster, both sides of it: as a manager this node gives them, and
 // for its own tasks it asks for them.
+import { parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { Throttle } from '../../../base/throttle.ts'
-import { TABLE_LEASE } from '../../../cluster/services/rows.ts'
+import { parseLeaseKey, TABLE_LEASE } from '../../../cluster/services/rows.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
@@ -60,6 +61,8 @@ export class Leases {
     }
     this.#retryAtMs = null
     for (const { address, before, key } of moved) {
+      const { subnet } = link.records.networks.get(parseLeaseKey(key)!.network)!
+      if (!parsePrefix(subnet).contains(parseAddress(before))) continue // the network has a new subnet
       log.warn({ lease: key, before, address }, 'duplicate address; the newer lease was reassigned')
     }
     this.#steps.callIn(nextMs - wallMs)

@@ -1,10 +1,11 @@
 // How an endpoint of a running task gets another address.
 import { macOf } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { attachmentOf } from '../attachment/kinds.ts'
 import type { Needs } from '../parts.ts'
-import { dropAddress, netnsOf } from '../endpoints/endpoints.ts'
+import { dropAddress, isInSubnet, netnsOf } from '../endpoints/endpoints.ts'
 import type { Networks } from '../networks/networks.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane'>
@@ -17,8 +18,27 @@ export async function renumber(parts: Parts, networks: Networks, task: TaskRecor
   const endpoint = { ...old, address, mac: macOf(address) }
   parts.state.updateEndpoint({ task, endpoint: old }, endpoint)
   await attachmentOf(task).setAddress?.(parts, { task, endpoint, network }, before)
-  parts.log.warn({ task: task.name, network: network.name, before, address },
-    'duplicate address; the task was assigned a new one')
+  const fields = { task: task.name, network: network.name, before, address }
+  const isDuplicate = isInSubnet(old, network) && isInSubnet(endpoint, network)
+  if (isDuplicate) parts.log.warn(fields, 'duplicate address; the task was assigned a new one')
+  else parts.log.info(fields, 'task moved to the new subnet of its network')
+}
+
+/** Tasks whose address lies in a new subnet of the ingress network get its prefix length and gateway. */
+export function followIngressSubnet(parts: Parts & Needs<'changes'>): void {
+  const { changes, log, plane, state } = parts
+  state.networks.watch((id, after, before) => {
+    if (after?.vni !== VNI_INGRESS || before === undefined) return
+    if (after.subnet === before.subnet && after.gateway === before.gateway) return
+    void changes.runSurely(async () => {
+      for (const { endpoint, task } of Array.from(state.endpointsIn(id).values())) {
+        const network = plane.inUse(after)
+        if (!state.taps.has(endpoint.portId) || !isInSubnet(endpoint, network)) continue
+        await attachmentOf(task).setAddress?.(parts, { task, endpoint, network }, endpoint.address).catch(err =>
+          log.warn({ task: task.name, err }, 'failed to apply the ingress subnet to a task; will retry'))
+      }
+    }).catch(err => log.error({ err }, 'failed to apply the ingress subnet'))
+  })
 }
 
 /**

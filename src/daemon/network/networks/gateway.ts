@@ -14,7 +14,7 @@ import type { NetworkView } from './views.ts'
 type Parts = Needs<'state'>
 
 /** The counterpart of Docker's docker_gwbridge. No other network may have the name. */
-const GATEWAY_NETWORK = 'tapmesh_gwbridge'
+export const GATEWAY_NETWORK = 'tapmesh_gwbridge'
 const PREFIX6 = 64
 
 /** @param networks of the task */

@@ -1,7 +1,8 @@
 // An ingress network that a user creates. Policies and every node know it as "ingress", so another name is an alias.
 import { ConflictError, UsageError } from '../../../base/errors.ts'
-import { Prefix } from '../../../base/ip.ts'
-import { INGRESS_NETWORK, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { parsePrefix, Prefix } from '../../../base/ip.ts'
+import { checkSubnet, INGRESS_NETWORK, type Taken, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import type { NetworkRow } from '../../store/records/shapes.ts'
 import { checkNetworkName } from './gateway.ts'
 import type { NetworkSpec } from './views.ts'
 
@@ -31,4 +32,31 @@ export function ingressSpecOf({ vni = VNI_INGRESS, ...spec }: NetworkSpec, nodes
   if (spec.name === INGRESS_NETWORK) return spec
   checkNetworkName(spec.name)
   return { ...spec, name: INGRESS_NETWORK, labels: { ...spec.labels, [ALIAS_LABEL]: spec.name } }
+}
+
+/**
+ * The subnet that `spec` gives the existing ingress network. It is never smaller, so every address has a successor.
+ * @param taken without the network's present subnet
+ * @throws UsageError or ConflictError
+ */
+export function replacedSubnet(spec: NetworkSpec, row: NetworkRow, taken: readonly Taken[]): Prefix {
+  const differing = Object.entries({
+    'encryption': spec.encrypted === true && row.encrypted !== true,
+    'MTU': spec.mtu !== undefined && spec.mtu !== row.mtu,
+    'name or labels': Object.entries(spec.labels).some(([key, value]) => row.labels[key] !== value),
+    'IPv6 settings': spec.ipv6 === true || (spec.subnet6 ?? spec.gateway6) !== undefined,
+    'access settings': spec.defaultDeny === true || spec.expose === true,
+  }).find(([, differs]) => differs)
+  if (differing !== undefined) {
+    throw new UsageError(`--replace cannot change the ${differing[0]} of the ingress network; specify only --subnet `
+      + 'and --gateway, or first run `tapmesh network rm ingress`')
+  }
+  if (spec.subnet === undefined) {
+    throw new UsageError(`--replace requires --subnet; the ingress network now has ${row.subnet}`)
+  }
+  checkSubnet(spec.subnet, taken)
+  const subnet = parsePrefix(spec.subnet)
+  if (subnet.size >= parsePrefix(row.subnet).size) return subnet
+  throw new ConflictError(`subnet ${subnet} is smaller than that of the ingress network (${row.subnet}); specify one `
+    + 'that is at least as large, or first run `tapmesh network rm ingress`')
 }

@@ -17,6 +17,7 @@ import {
   takenByNetwork, VNI_INGRESS,
 } from '../../../cluster/networks/subnets.ts'
 import { checkSubnet6, chooseSubnet6, uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
+import type { Plan } from '../../../cluster/tables/plan.ts'
 import { hasCipher } from '../../../cluster/features/node-labels.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
@@ -38,8 +39,9 @@ import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { endpointView } from '../endpoints/endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
+import { REPLACE_INGRESS } from './free-addresses.ts'
 import { hostSubnets, overlapsWith, subnetsElsewhere } from './host-subnets.ts'
-import { ingressAliasOf, ingressSpecOf } from './ingress-spec.ts'
+import { ingressAliasOf, ingressSpecOf, replacedSubnet } from './ingress-spec.ts'
 import { ipv6Warnings } from './ipv6-warnings.ts'
 import { checkIpv6Mtu, MTU_MIN_OCTETS } from '../endpoints/mtu.ts'
 
@@ -78,6 +80,9 @@ export class Networks {
   }
 
   async create(asked: NetworkSpec): Promise<NetworkView> {
+    if (asked.replace === true && asked.ingress !== true) {
+      throw new UsageError('only the ingress network can be replaced; specify --ingress, or omit --replace')
+    }
     const ofHost = await this.#hostSubnets(asked)
     const { state } = this.#parts
     const spec = asked.ingress === true ? ingressSpecOf(asked, state.link === null ? 0 : Math.max(1, state.link.records.nodes.size)) : asked
@@ -86,6 +91,8 @@ export class Networks {
     if (cluster !== null) {
       return cluster.change(() => {
         const displaced = this.#displacedBy(spec)
+        const isReplaced = spec.replace === true && displaced === undefined && !lacksIngress(cluster)
+        if (isReplaced) return this.#replaceSubnet(cluster, spec, ofHost)
         const network = this.#planNew(spec, ofHost, displaced)
         const removals = displaced === undefined || displaced.id === network.id ? []
           : [{ table: TABLE_NETWORK, key: displaced.id, value: null }]
@@ -103,6 +110,26 @@ export class Networks {
     this.#parts.log.info({ network: network.name, vni: network.vni, subnet: network.subnet },
       'network created')
     return this.view(network)
+  }
+
+  /**
+   * The allocator then moves the leases that lie outside the new subnet, and each node follows: see leases/renumber.ts.
+   * `createdAt` stays, because the keys of an encrypted network are derived from it.
+   */
+  #replaceSubnet({ records }: ClusterLink, spec: NetworkSpec, ofHost: readonly Taken[]): ReturnType<Plan<NetworkView>> {
+    const network = this.find(INGRESS_NETWORK)
+    const row = records.networks.get(network.id)!
+    const prefix = replacedSubnet(spec, row, this.#taken(ofHost, network))
+    requireFeature(records, 'ingressSubnet', 'replacing the subnet of the ingress network')
+    const keepsAddresses = prefix.contains(parseAddress(row.gateway))
+    const subnet = String(prefix)
+    const gateway = gatewayOf(subnet, spec.gateway ?? (keepsAddresses ? row.gateway : undefined))
+    const { driverOptions, encrypted, mtu } = row
+    const value = encodeRow(sharedRow({ ...row, subnet, gateway }, { driverOptions, encrypted, mtu: mtu ?? undefined }))
+    return { writes: [{ table: TABLE_NETWORK, key: network.id, value }], result: () => {
+      this.#parts.log.info({ before: row.subnet, subnet }, 'subnet of the ingress network replaced')
+      return this.view({ ...network, subnet, gateway })
+    } }
   }
 
   /** Null if the new network is local. */
@@ -140,7 +167,8 @@ export class Networks {
     for (const name of [spec.name, ingressAliasOf(spec) ?? spec.name]) {
       const other = state.networks.named(name) ?? this.#ingressCalled(name)
       if (other === undefined || other === displaced) continue
-      const next = other.vni === VNI_INGRESS && isIngress ? `; first run \`tapmesh network rm ${other.name}\`` : ''
+      const next = other.vni === VNI_INGRESS && isIngress
+        ? `; first run \`tapmesh network rm ${other.name}\`, or change only its subnet with \`${REPLACE_INGRESS}\`` : ''
       throw new ConflictError(`network with name "${name}" already exists${next}`, { name })
     }
     checkNameCase('network', spec.name, state.networks.list().map(({ name }) => name))
@@ -451,8 +479,8 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
     parts.config.addresses.restSeconds * 1000)
 }
 
-/** What goes into the tables when a network is created. */
-function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
+/** What goes into the tables. */
+function sharedRow(network: Omit<NetworkRow, 'mtu'>, spec: Partial<NetworkSpec>): NetworkRow | { sealed: NetworkRow } {
   const { name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = network
   const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
     ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true },

@@ -113,6 +113,8 @@ export type NetworkSpec = {
   defaultDeny?: boolean | undefined
   /** Makes it the network of published ports, whatever its name. */
   ingress?: boolean | undefined
+  /** With `ingress`: if that network exists, it gets the subnet and the gateway. */
+  replace?: boolean | undefined
   /** Makes it a bridge network, on any node. */
   bridge?: Bridge | undefined
   driverOptions?: Record<string, string> | undefined

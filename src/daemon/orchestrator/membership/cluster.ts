@@ -213,14 +213,15 @@ export class Cluster {
         throw new UsageError('this node is not part of a cluster, so it needs a join token; specify either --token or '
           + '--token-file; to get a token, run `tapmesh join-token worker` on a manager')
       }
-      const { joinCluster, targetsOf } = await import('./join.ts')
+      const { ingressNotices, joinCluster, targetsOf } = await import('./join.ts')
       const { goBack, notices, own } = await chooseAddresses(this.#host, spec, targetsOf(spec.seeds))
       return this.#becomeOr(goBack, async () => {
         const joined = await joinCluster(this.#host, { ...spec, token }, own)
         const life = await this.#become(joined.identity, joined)
         await this.#untilJoined(life)
         await untilVoting(life, life.nodeId)
-        const all = [...notices, ...joined.notices, ...sizeAdvice(life.records), ...localNetworkNotices(this.#host.state)]
+        const all = [...notices, ...joined.notices, ...sizeAdvice(life.records), ...localNetworkNotices(this.#host.state),
+          ...await ingressNotices(this.#host, life)]
         return { ...clusterView(life), through: joined.place, ...noticesField(all) }
       })
     })

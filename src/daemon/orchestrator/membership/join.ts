@@ -8,8 +8,10 @@ import { joinVersion } from '../../../cluster/legacy/capabilities.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import { listenError } from '../../../overlay/gossip.ts'
+import { ingressFaults, lacksIngressAddress } from '../../network/networks/free-addresses.ts'
 import { reachHint } from './address.ts'
 import type { ClusterHost } from './host.ts'
+import type { ClusterLife } from './life.ts'
 import type { OwnAddresses } from './own-addresses.ts'
 import type { JoinSpec } from './views.ts'
 
@@ -19,6 +21,8 @@ type TokenSpec = JoinSpec & { token: string }
 const SWARM_PORT = 2377
 /** A node of the same name that has just died is given up by the others within this time. */
 export const NAME_WAIT_MS = 20_000
+/** How long a join waits for the rows that show whether the node gets an ingress address. Later, `status` reports it. */
+const INGRESS_WAIT_MS = 3000
 /** After these the next of the named nodes may still help. */
 const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
 /** Many routers do not hairpin. */
@@ -78,6 +82,15 @@ async function joinOne(host: ClusterHost, spec: TokenSpec, own: OwnAddresses, ta
     ipv6: address6 === undefined ? undefined : { address: address6, reach: () => reachAt(address6, hint6) },
     onWait: text => log.warn({ reason: text }, 'waiting to join'),
   })
+}
+
+/** For a node that has just joined. */
+export async function ingressNotices(host: ClusterHost, life: ClusterLife): Promise<string[]> {
+  await life.node.until(() => {
+    const { state } = life.replica
+    return state === 'current' || (state !== 'fetching' && !lacksIngressAddress(life))
+  }, INGRESS_WAIT_MS)
+  return ingressFaults(host, life)
 }
 
 /** Where Swarm's port was named, and no tapmesh is there, ours is asked. */

@@ -42,6 +42,7 @@ import { StoreKeeper } from '../../store/store-keeper.ts'
 import { ConflictResolver } from '../conflicts/resolver.ts'
 import { familyFault } from './families.ts'
 import { Followers, where } from './followers.ts'
+import { ingressFaults } from '../../network/networks/free-addresses.ts'
 import type { ClusterHost } from './host.ts'
 import { ManagerWrites } from './manager-writes.ts'
 import { OwnAddresses } from './own-addresses.ts'
@@ -191,7 +192,8 @@ export class ClusterLife implements ClusterLink {
     const self = { name: this.identity.certificate.nodeName, address: this.address.host, address6: this.address6?.host }
     const others = [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => node)
     return !this.own.isPresent ? []
-      : [...this.own.faults, this.#listenFault, familyFault(self, others)].filter(fault => fault !== null)
+      : [...this.own.faults, this.#listenFault, familyFault(self, others), ...ingressFaults(this.#host, this)]
+        .filter(fault => fault !== null)
   }
 
   get localAddress(): MeshAddress {

@@ -1,28 +1,47 @@
-// Network subnets that overlap with other uses on this host.
+// Network subnets that overlap with other uses on this host, or are nearly full.
 import { familyOf } from '../../../../base/ip.ts'
 import { INGRESS_NETWORK } from '../../../../cluster/networks/subnets.ts'
+import { addressUsage, REPLACE_INGRESS } from '../../../network/networks/free-addresses.ts'
+import { GATEWAY_NETWORK, gatewayNetworks } from '../../../network/networks/gateway.ts'
 import { hostSubnets, overlapsWith, subnetsOf } from '../../../network/networks/host-subnets.ts'
-import { type Check, described, findingsOf } from '../check.ts'
+import type { NetworkView } from '../../../network/networks/views.ts'
+import { type Check, described, type DoctorParts, findingsOf, type Problem, settingText } from '../check.ts'
 
 const NAME = 'subnets'
 const ROUTE = 'route '
+/** The rest is needed for updates, and for the addresses that wait out the reuse delay. */
+const NEARLY_FULL_SHARE = 0.8
 
 export const subnets: Check = {
   ...described(NAME),
   run: async parts => {
     const { state: { networks }, host } = parts
     const taken = await hostSubnets(host, subnetsOf(networks.list()))
-    return findingsOf(NAME, parts, overlapsWith(taken, networks.list()).map(({ name, reason, subnet }) => ({
+    const overlaps = overlapsWith(taken, networks.list()).map(({ name, reason, subnet }) => ({
       text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
-      mend: name === INGRESS_NETWORK ? moveIngress(networks.named(name)!.encrypted === true) : reason.startsWith(ROUTE)
+      mend: name === INGRESS_NETWORK ? `${REPLACE_INGRESS}   # on a manager` : reason.startsWith(ROUTE)
         ? `ip${familyOf(subnet) === 6 ? ' -6' : ''} route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
         : `recreate ${name} with another subnet: tapmesh network create${familyOf(subnet) === 6 ? ' --ipv6' : ''} --subnet CIDR ${name}`,
-    })))
+    }))
+    const all = [...parts.status.networks, ...gatewayNetworks(parts)]
+    return findingsOf(NAME, parts, [...overlaps, ...all.flatMap(network => lackOfAddresses(parts, network))])
   },
 }
 
-function moveIngress(isEncrypted: boolean): string {
-  return 'remove all published ports with `tapmesh service update --publish-rm`, then on a manager:\n'
-    + `tapmesh network rm ${INGRESS_NETWORK}\n`
-    + `tapmesh network create --ingress${isEncrypted ? ' --opt encrypted' : ''} --subnet CIDR ${INGRESS_NETWORK}`
+/** All nodes report a cluster network in the name of its allocator, so that their findings merge into one. */
+function lackOfAddresses(parts: DoctorParts, network: NetworkView): Problem[] {
+  const { capacity, range, used } = addressUsage(parts, network)
+  if (capacity === 0 || used < capacity * NEARLY_FULL_SHARE) return []
+  const records = network.scope === 'swarm' ? parts.state.link?.records : undefined
+  const allocator = records?.nodes.get(records.leaseBook.allocatorOf(network.id) ?? '')
+  const text = `network ${network.name} (${range}) is ${used < capacity ? 'nearly full' : 'full'}: `
+    + `${used} of ${capacity} addresses are in use`
+  return [{ ...allocator && { node: allocator.name }, mend: enlargement(network),
+    text: network.ingress ? `${text}, by nodes and by services with published ports and their tasks` : text }]
+}
+
+function enlargement({ ingress, name }: NetworkView): string {
+  if (ingress) return `${REPLACE_INGRESS}   # on a manager, with a larger subnet`
+  if (name === GATEWAY_NETWORK) return `for a larger subnet, ${settingText('egress.subnet')}`
+  return `tapmesh network create --subnet CIDR NAME   # with a larger subnet; then move the users of ${name} to it`
 }
