@@ -20,6 +20,7 @@ import { LOCAL_PATHS_MAX } from '../../../src/cluster/mesh/local-paths.ts'
 import { HELD_OCTETS_MAX, HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX } from '../../../src/cluster/mesh/transport.ts'
 import { POOL_RANGES_MAX, SUBNET_SIZE_MAX } from '../../../src/cluster/networks/subnet-pool.ts'
 import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
+import { ROUTINE_TURNS_PER_SECOND, UNBUDGETED_PATHS_MAX } from '../../../src/cluster/path-probing/probe-schedule.ts'
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
 import { TOMBSTONES_MAX } from '../../../src/cluster/tables/expiry.ts'
@@ -49,6 +50,8 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Addresses of dual-stack nodes that an IPv6-only node remembers', count(DUAL_STACK_ADDRESSES_MAX),
     'The one announced longest ago is forgotten.'],
   ['Nodes behind NAT whose local address is probed', count(LOCAL_PATHS_MAX), 'Others are reached through NAT.'],
+  ['Peers whose path MTU is checked every 5 seconds', count(UNBUDGETED_PATHS_MAX),
+    `A node checks ${ROUTINE_TURNS_PER_SECOND} paths a second, and prefers those in use.`],
   ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
   ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
     'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],

@@ -189,8 +189,7 @@ test('500 members share the rate fairly, and all are known in time', t => {
   for (const [address, path] of world.paths) t.is(world.mtuOf(address), path.mtuOctets)
   const shares = new Map<number, number>()
   for (const { address } of world.sent) shares.set(address, (shares.get(address) ?? 0) + 1)
-  t.true(Math.min(...shares.values()) > 15, 'none is left out')
-  t.true(Math.max(...shares.values()) < 50, 'none gets much more')
+  t.true(Math.max(...shares.values()) < 10, 'none gets much more than its search')
 })
 
 function randomPath(random: ReturnType<typeof makeRandom>): FakePath {

@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
+import { ProbeSchedule } from './probe-schedule.ts'
 import { type PathAnswer, ProbedPath } from './probed-path.ts'
 
 /** Paths that are probed; further members are not. */
@@ -18,7 +19,7 @@ export type PathProbeOptions = Readonly<{
   random: Random32
   /** MTU of the device that leads to the members: nothing longer is tried. */
   deviceMtuOctets: number
-  /** Of all members together. When there are too many, each is probed less often. */
+  /** Of all members together. Routine probes have a much lower limit: see probe-schedule.ts. */
   probesPerSecondMax: number
   /** How often a member is asked for its round trip, during a search or after a loss. */
   roundTripEveryMs: number
@@ -35,6 +36,8 @@ export const PATH_PROBE_DEFAULTS = {
 export type PathProbeEvent =
   /** All members there are; those that are not named are forgotten. */
   | Readonly<{ type: 'members'; members: readonly PathMember[] }>
+  /** The addresses to which frames were sent recently. */
+  | Readonly<{ type: 'in-use'; addresses: ReadonlySet<string> }>
   | Readonly<{ type: 'answer'; answer: PathAnswer }>
   /** Look for a wider path now, not only when it is time: to `member`, or to all. */
   | Readonly<{ type: 'rise'; member?: string }>
@@ -50,6 +53,13 @@ export class PathProbe {
   readonly #asked = new Map<number, ProbedPath>()
   readonly #effects: PathProbeEffect[] = []
   readonly #tokens: TokenBucket
+  readonly #schedule = new ProbeSchedule(this.#paths)
+  /** The paths that wait for an answer. The rate limits their number. */
+  readonly #inFlight = new Set<ProbedPath>()
+  readonly #undecided = new Set<ProbedPath>()
+  readonly #mtus = new Map<ProbedPath, number>()
+  /** Of `#mtus`; null if it must be computed again. */
+  #smallestOctets: number | null = null
 
   constructor(options: PathProbeOptions) {
     assert(options.probesPerSecondMax > 0, 'the probe rate is positive')
@@ -62,20 +72,21 @@ export class PathProbe {
     if (event.type === 'members') this.#setMembers(event.members, nowMs)
     else if (event.type === 'answer') this.#answer(event.answer, nowMs)
     else if (event.type === 'rise') this.#rise(event.member, nowMs)
-    for (const path of this.#paths.values()) path.expire(nowMs)
+    else if (event.type === 'in-use') this.#schedule.setInUse(event.addresses, nowMs)
+    for (const path of this.#inFlight) {
+      if (path.expireMs > nowMs) continue
+      path.expire(nowMs)
+      this.#update(path, nowMs)
+    }
     this.#send(nowMs)
     return this.#effects.splice(0)
   }
 
   /** When `tick` is due at the latest. */
   nextMs(): number {
-    let sendMs = Number.POSITIVE_INFINITY
-    let expireMs = Number.POSITIVE_INFINITY
-    for (const path of this.#paths.values()) {
-      sendMs = Math.min(sendMs, path.sendMs)
-      expireMs = Math.min(expireMs, path.expireMs)
-    }
-    return Math.min(expireMs, Math.max(sendMs, this.#tokens.nextMs()))
+    let nextMs = Math.max(this.#schedule.nextMs, this.#tokens.nextMs())
+    for (const path of this.#inFlight) nextMs = Math.min(nextMs, path.expireMs)
+    return nextMs
   }
 
   /** null: not known. */
@@ -85,13 +96,12 @@ export class PathProbe {
 
   /** The narrowest path of those that are known; null when none is. */
   smallestMtuOctets(): number | null {
-    const known = [...this.#paths.values()].flatMap(path => path.mtuOctets ?? [])
-    return known.length === 0 ? null : Math.min(...known)
+    return this.#smallestOctets ??= this.#mtus.size === 0 ? null : Math.min(...this.#mtus.values())
   }
 
   /** Paths of members that may answer, and whose MTU is still being searched for the first time. */
   get undecided(): number {
-    return [...this.#paths.values()].filter(path => path.isUndecided).length
+    return this.#undecided.size
   }
 
   get paths(): number {
@@ -106,16 +116,32 @@ export class PathProbe {
   #setMembers(members: readonly PathMember[], nowMs: number): void {
     const addresses = new Map(members.slice(0, PATHS_MAX).map(({ name, address }) => [name, address]))
     for (const [name, path] of this.#paths) {
-      if (addresses.get(name) !== path.address) this.#forget(name, path)
+      if (addresses.get(name) !== path.address) this.#forget(name, path, nowMs)
     }
     for (const [name, address] of addresses) {
       if (this.#paths.has(name)) continue
-      this.#paths.set(name, new ProbedPath(name, address, this.#options, nowMs))
+      const path = new ProbedPath(name, address, this.#options, nowMs)
+      this.#paths.set(name, path)
+      this.#update(path, nowMs)
     }
   }
 
-  #forget(name: string, path: ProbedPath): void {
+  /** Call it after each change of a path, so that no step has to visit the others. */
+  #update(path: ProbedPath, nowMs: number): void {
+    const exists = this.#paths.get(path.name) === path
+    setMembership(this.#inFlight, path, exists && Number.isFinite(path.expireMs))
+    setMembership(this.#undecided, path, exists && path.isUndecided)
+    this.#schedule.update(path, nowMs)
+    const mtu = exists ? path.mtuOctets : null
+    if (mtu === (this.#mtus.get(path) ?? null)) return
+    if (mtu === null) this.#mtus.delete(path)
+    else this.#mtus.set(path, mtu)
+    this.#smallestOctets = null
+  }
+
+  #forget(name: string, path: ProbedPath, nowMs: number): void {
     this.#paths.delete(name)
+    this.#update(path, nowMs)
     for (const [sequence, asked] of this.#asked) {
       if (asked === path) this.#asked.delete(sequence)
     }
@@ -126,23 +152,23 @@ export class PathProbe {
     if (path === undefined) return
     this.#asked.delete(answer.sequence)
     path.answer(answer, nowMs)
+    this.#update(path, nowMs)
   }
 
   #rise(member: string | undefined, nowMs: number): void {
     for (const path of this.#paths.values()) {
-      if (member === undefined || member === path.name) path.riseNow(nowMs)
+      if (member !== undefined && member !== path.name) continue
+      path.riseNow(nowMs)
+      this.#update(path, nowMs)
     }
   }
 
-  /** The longest due first, so that none is left out for ever. */
   #send(nowMs: number): void {
-    const due = [...this.#paths.values()].filter(path => path.sendMs <= nowMs)
-      .sort((a, b) => a.sendMs - b.sendMs)
-    for (const path of due) {
-      while (path.sendMs <= nowMs) {
-        if (!this.#tokens.take(nowMs)) return
-        this.#probe(path, nowMs)
-      }
+    while (this.#tokens.nextMs() <= nowMs) {
+      const path = this.#schedule.take(nowMs)
+      if (path === undefined) return
+      while (path.sendMs <= nowMs && this.#tokens.take(nowMs)) this.#probe(path, nowMs)
+      this.#update(path, nowMs)
     }
   }
 
@@ -162,4 +188,9 @@ export class PathProbe {
     while (this.#asked.has(sequence)) sequence = (sequence + 1) % SEQUENCES
     return sequence
   }
+}
+
+function setMembership<T>(set: Set<T>, value: T, isMember: boolean): void {
+  if (isMember) set.add(value)
+  else set.delete(value)
 }

@@ -72,6 +72,8 @@ export class ProbedPath {
   #isReplying = false
   /** The last large probe was answered, and no search is under way. */
   #isVerified = false
+  /** The next large probe was requested, or is the first after an outage. */
+  #isRequested = false
 
   constructor(name: string, address: string, times: PathTimes, nowMs: number) {
     this.name = name
@@ -88,6 +90,12 @@ export class ProbedPath {
   get isUndecided(): boolean {
     return this.mtuOctets === null
       && (this.#isReplying || this.#trips.samples < SILENT_SAMPLES)
+  }
+
+  /** Whether its next probe helps to decide something, and is not just a routine check. */
+  get isUrgent(): boolean {
+    if (this.#phase === 'waiting') return this.#trips.samples < SILENT_SAMPLES
+    return this.#search.isSearching || this.#search.tries > 0 || this.#isRequested
   }
 
   /** When the next probe is due. */
@@ -154,6 +162,7 @@ export class ProbedPath {
 
   riseNow(nowMs: number): void {
     this.#riseMs = nowMs
+    this.#isRequested = true
     if (this.#phase === 'trying' && !this.#search.isSearching) this.#largeMs = nowMs
   }
 
@@ -178,6 +187,7 @@ export class ProbedPath {
     }
     if (search.tries === 0) this.#gone.push(...this.#late.splice(0))
     search.tried()
+    this.#isRequested = false
     this.#witness = 'unsent'
     // With the last try goes a small one, which shows whether the path lives.
     if (search.tries === TRIES_MAX) this.#smallMs = nowMs
@@ -192,6 +202,7 @@ export class ProbedPath {
     if (this.#phase === 'waiting') {
       this.#phase = 'trying'
       this.#largeMs = nowMs
+      this.#isRequested = true
     } else if (this.#phase === 'judging') this.#judge(nowMs)
   }
 

@@ -86,6 +86,20 @@ test('the smallest is told when it changes, and only then', async t => {
   t.deepEqual([prober.absent, prober.mtuOctets('a'), prober.mtuOctets('b')], [null, 1500, null])
 })
 
+test('a path to which frames are sent is checked before the idle ones', async t => {
+  const { told, echo, prober } = proberOf(t)
+  const members = Array.from({ length: 40 }, (_, n) => ({ name: `n${n}`, address: `0.0.0.${n + 10}` }))
+  for (let n = 10; n < 50; n++) echo.mtus.set(n, 1500)
+  prober.start(members)
+  await until(() => told.length > 0)
+  const rows = members.map(({ address }) => ({ address, outFrames: 5 }))
+  prober.setTraffic(rows)
+  prober.setTraffic([...rows, { address: '0.0.0.49', outFrames: 1 }])
+  for (const n of [48, 49]) echo.mtus.set(n, 1300)
+  await until(() => told.length > 1)
+  t.deepEqual([prober.mtuOctets('n38'), prober.mtuOctets('n39')], [1500, 1300])
+})
+
 test('at a restart wide paths that are known first do not widen anything', async t => {
   const { told, echo, prober } = proberOf(t, { beforeOctets: 1400 })
   prober.start([{ name: 'wide', address: '0.0.0.2' }, { name: 'late', address: '0.0.0.3' }])

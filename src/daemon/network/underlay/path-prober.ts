@@ -8,6 +8,7 @@ import {
   PATH_PROBE_DEFAULTS, type PathMember, PathProbe, type PathProbeEvent, type PathProbeOptions,
 } from '../../../cluster/path-probing/path-probe.ts'
 import { type Echo, type EchoOptions, openEcho } from '../../../kernel/socket/echo.ts'
+import type { TrafficRow } from '../../../overlay/workers/traffic.ts'
 import { logIfMissingAddon } from '../../common/missing-addons.ts'
 import type { Needs } from '../parts.ts'
 
@@ -49,6 +50,8 @@ export class PathProber {
   #emptyMs: number
   /** What was told last. */
   #told: number | null | undefined
+  /** By address, at the last setTraffic(). */
+  #sentFrames = new Map<string, number>()
 
   constructor(parts: PathProberParts) {
     this.#parts = parts
@@ -78,6 +81,15 @@ export class PathProber {
     if (members.length > 0) this.#emptyMs = Number.POSITIVE_INFINITY
     else if (this.#emptyMs === Number.POSITIVE_INFINITY) this.#emptyMs = this.#parts.clock.nowMs()
     this.#step({ type: 'members', members })
+  }
+
+  /** Paths to which frames were sent since the last call are probed more often. @param rows cumulative counters */
+  setTraffic(rows: readonly Pick<TrafficRow, 'address' | 'outFrames'>[]): void {
+    const before = this.#sentFrames
+    const now = this.#sentFrames = new Map<string, number>()
+    for (const { address, outFrames } of rows) now.set(address, (now.get(address) ?? 0) + outFrames)
+    const addresses = new Set([...now.keys()].filter(address => now.get(address) !== (before.get(address) ?? 0)))
+    this.#step({ type: 'in-use', addresses })
   }
 
   /** See now whether paths got wider; else that is found out every ten minutes. */

@@ -41,6 +41,7 @@ export class PeerHealth {
     this.#underlay = host.plane.underlay
     this.tunnels = new ClusterTunnels(host, cluster.node, name, cluster.records.closedTunnels)
     this.tunnels.onSwitch = () => this.#followPaths()
+    this.tunnels.onTraffic = traffic => this.#paths.setTraffic(traffic)
   }
 
   start(): void {

@@ -37,6 +37,8 @@ type Waiting = Readonly<{ sinceMs: number; name: string | undefined; done: () =>
 export class ClusterTunnels {
   /** Called when destinationOf() may have changed. */
   onSwitch: () => void = () => {}
+  /** Called with the counters that are polled every TRAFFIC_MS. */
+  onTraffic: (traffic: readonly TrafficRow[]) => void = () => {}
   readonly #host: ClusterHost
   readonly #node: ClusterNode
   readonly #name: string
@@ -78,6 +80,7 @@ export class ClusterTunnels {
       const traffic = this.#host.plane.tunnel.traffic.rows()
       this.#lookAtSilent(traffic)
       this.#publishRoundTrips(traffic)
+      this.onTraffic(traffic)
     })
   }
 
