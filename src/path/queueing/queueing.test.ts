@@ -158,15 +158,45 @@ test('datagrams with ECN are marked for a queue that is too short for drops', t 
   }
 })
 
-test("datagrams on the shared socket are not dropped, because its queue may be another peer's", t => {
+test("datagrams leave the shared socket instead of being dropped for its queue, which may be another peer's", t => {
   const { near, send, sent } = linkLab(Infinity)
   const { sockets } = near.plane.queueing
-  near.underlay.queuedBytes = () => 8 << 20
+  near.underlay.queuedBytes = (_, flow) => socketOf({ flow }) === SHARED_SOCKET + 1 ? 8 << 20 : 8
   for (let peer = 0; peer < SHARED_SOCKET; peer++) {
     sockets.sample(sockets.assign(peer, peer, 0), near.underlay, 0, 0, near.plane.clock.nowMs())
   }
   send(1500, ...Array(4).fill(datagram(1400)))
-  t.deepEqual([near.drops(), socketOf(sent.at(-1))], [{}, SHARED_SOCKET + 1])
+  t.deepEqual([near.drops(), [...new Set(sent.map(socketOf))]], [{}, [0, SHARED_SOCKET + 1, 1]])
+})
+
+/** Lets other tasks take all sockets but the shared one. Returns a function that sends beside them for 20 ms. */
+function crowdSockets({ lab, near, send }) {
+  const tasks = Array.from({ length: SHARED_SOCKET }, (_, n) => near.addEndpoint(`10.0.1.${100 + n}`))
+  lab.share()
+  const sendEach = () => tasks.forEach(task => task.send(udpFrame(task, B, payloadOf(1300))))
+  for (let n = 0; n < 600; n++) {
+    sendEach()
+    send(4)
+  }
+  return (...frames) => {
+    sendEach()
+    send(20, ...frames)
+  }
+}
+
+test('a flood is bounded and reported also if other tasks have taken all sockets', t => {
+  const link = linkLab(5000)
+  const { a, near, queuedBytes, send, sent } = link
+  const step = crowdSockets(link)
+  const others = () => sent.filter(({ octets }) => octets.length < 1400).length
+  const flood = Array(8).fill(datagram(1400))
+  for (let n = 0; n < 10; n++) step(...flood)
+  t.true(sent.some(one => socketOf(one) === SHARED_SOCKET + 1))
+  for (let n = 0; n < 190; n++) step(...flood)
+  t.true(queuedBytes() < 2 * DATAGRAM_BYTES, `${queuedBytes()} bytes are queued`)
+  t.deepEqual(measureUsage(near.plane).overruns.map(({ sender }) => sender.slot), [a.slot])
+  send(200)
+  t.is(others(), SHARED_SOCKET * 800, 'the other tasks lose nothing')
 })
 
 test('a flow that becomes bulk does not overtake its frames that wait for the flush', t => {

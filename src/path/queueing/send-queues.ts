@@ -93,7 +93,8 @@ export class SendQueues implements Backlogs {
         freeCount += 1
       } else if (this.belongsTo(socket, peer, source, nowMs)) own = socket
     }
-    const socket = own < 0 || freeCount > RESERVED_SOCKETS ? free : own
+    let socket = own < 0 || freeCount > RESERVED_SOCKETS ? free : own
+    if (socket < 0 && this.#mustLeaveShared(source)) socket = this.#evictShortest()
     if (socket < 0) return SHARED_SOCKET
     this.#queues[socket]!.peer = peer
     this.#queues[socket]!.source = source
@@ -104,7 +105,7 @@ export class SendQueues implements Backlogs {
   /** Whether a flow may go on using its socket, which can have been given away while the flow paused. */
   belongsTo(socket: number, peer: number, source: number, nowMs: number): boolean {
     if (socket === NO_SOCKET) return false
-    if (socket === SHARED_SOCKET) return !this.#isFree(socket, nowMs)
+    if (socket === SHARED_SOCKET) return !this.#isFree(socket, nowMs) && !this.#mustLeaveShared(source)
     const queue = this.#queues[socket]!
     return queue.peer === peer && queue.source === source
   }
@@ -125,7 +126,7 @@ export class SendQueues implements Backlogs {
       queue.isProbing = false
       if (queue.queuedBytes > 0) queue.queuedMs = nowMs
     }
-    if (queue.source !== TCP_SOURCE) this.#checkLimit(queue, stepMs, nowMs)
+    this.#checkLimit(queue, stepMs, nowMs)
     if (queue.queuedBytes <= queue.targetBytes) return this.codel.observeBelow(socket)
     queue.queuedMs = nowMs
     this.codel.observeAbove(socket, nowMs)
@@ -167,6 +168,23 @@ export class SendQueues implements Backlogs {
     return elapsedMs(this.#queues[socket]!.sampledMs, nowMs) >= IDLE_MS && !this.isBacklogged(socket, nowMs)
   }
 
+  /** Only a socket of their own shows whether these datagrams are the cause of the shared socket's queue. */
+  #mustLeaveShared(source: number): boolean {
+    return source !== TCP_SOURCE && this.#queues[SHARED_SOCKET]!.isOverrun
+  }
+
+  /** Returns the socket with the shortest queue. Its flows may be reordered, so the next eviction needs a new overrun. */
+  #evictShortest(): number {
+    const queues = this.#queues
+    let shortest = 0
+    for (let socket = 1; socket < SHARED_SOCKET; socket++) {
+      if (queues[socket]!.queuedBytes < queues[shortest]!.queuedBytes) shortest = socket
+    }
+    queues[SHARED_SOCKET]!.excessMs = 0
+    queues[SHARED_SOCKET]!.isOverrun = false
+    return shortest
+  }
+
   /**
    * In a FIFO all sockets wait equally long, and one with a lower target would get all the signals. So the target
    * follows the mean round trip of this socket and the TCP ones that have a queue.
@@ -188,7 +206,7 @@ export class SendQueues implements Backlogs {
     let tcpBytes = 0
     for (let socket = 0; socket < BULK_SENDERS; socket++) {
       const queue = this.#queues[socket]!
-      if (hasTcpQueue(queue, nowMs)) tcpBytes += queue.queuedBytes
+      if (queue !== own && hasTcpQueue(queue, nowMs)) tcpBytes += queue.queuedBytes
     }
     const limitBytes = Math.max(DATAGRAM_BYTES + own.targetBytes, tcpBytes)
     if (own.queuedBytes > limitBytes) own.excessMs = Math.min(own.excessMs + stepMs, BURST_MS)
