@@ -10,6 +10,7 @@ import { parseFrame } from '../frame.ts'
 import { drop, innerTos, type Plane } from '../plane.ts'
 import { EMPTY_MS, LIGHT } from './bulk-flows.ts'
 import { MS_MASK } from './codel.ts'
+import { mustDropFragment } from './dropped-fragments.ts'
 import { noteOverrun, SENT_COUNT } from './overruns.ts'
 import { TCP_SOURCE } from './send-queues.ts'
 import { isStreaming, LARGE_BYTES, signalCongestion } from './signal.ts'
@@ -77,7 +78,8 @@ function admitBulk(plane: Plane, queueing: Queueing, row: number, member: number
   const flow = ((queueing.firstBulkSender + socket + 1) << FLOW_BULK_SHIFT) | (hash & FLOW_HASH_BITS) | lane
   queueing.bulkUntilSeconds = plane.nowSeconds + BULK_SECONDS
   sockets.sample(socket, plane.underlay, member, flow, nowMs)
-  if (sockets.isOverrun(socket)) {
+  const isOverrun = sockets.isOverrun(socket)
+  if (frame.isFragment ? mustDropFragment(queueing.verdicts, plane.ring.view, frame, hash, isOverrun) : isOverrun) {
     const vni = networkWord(tables, memberWord(tables, member, MEMBER_NETWORK), NETWORK_VNI)
     noteOverrun(queueing.overruns[socket]!, vni, frame, plane.nowSeconds)
     drop(plane, DROP_CONGESTION)

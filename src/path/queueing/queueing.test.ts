@@ -16,6 +16,8 @@ import { DATAGRAM_BYTES, SHARED_SOCKET, TARGET_BYTES_MIN } from './send-queues.t
 import { signalCongestion } from './signal.ts'
 import { RECEIVE_INTERVAL_MS, TAP_INTERVAL_MS } from './state.ts'
 
+const MORE_FRAGMENTS = 0x2000
+
 const socketOf = ({ flow }) => flow >> FLOW_BULK_SHIFT
 const stream = over => superFrame(specOf({ size: 1300, segments: 10, ...over }))
 const datagram = (bytes, over) => ({ octets: udpFrame(A, B, payloadOf(bytes), over) })
@@ -197,6 +199,16 @@ test('a flood is bounded and reported also if other tasks have taken all sockets
   t.deepEqual(measureUsage(near.plane).overruns.map(({ sender }) => sender.slot), [a.slot])
   send(200)
   t.is(others(), SHARED_SOCKET * 800, 'the other tasks lose nothing')
+})
+
+test('a fragmented datagram is dropped whole or not at all', t => {
+  const { near, send, sent } = linkLab(2000)
+  const fragment = (id, n) => datagram(1392, { id, fragment: (n < 6 ? MORE_FRAGMENTS : 0) | n * 175 })
+  for (let n = 0; n < 7 * 1000; n += 4) send(1, ...[n, n + 1, n + 2, n + 3].map(k => fragment(k / 7 | 0, k % 7)))
+  send(500)
+  const byId = Map.groupBy(sent, ({ octets }) => Buffer.from(octets).readUInt16BE(8 + 14 + 4))
+  t.true(near.drops().congestion > 1000)
+  t.deepEqual([...new Set([...byId.values()].map(({ length }) => length))], [7])
 })
 
 test('a flow that becomes bulk does not overtake its frames that wait for the flush', t => {

@@ -2,6 +2,7 @@
 import { BULK_SENDERS, defaultSenders, RECEIVERS } from '../../kernel/io/port.ts'
 import { PORTS_MAX } from '../fib/image.ts'
 import { BulkFlows } from './bulk-flows.ts'
+import { makeVerdicts } from './dropped-fragments.ts'
 import { Overrun } from './overruns.ts'
 import { ReadQueues } from './read-queues.ts'
 import { SendQueues } from './send-queues.ts'
@@ -15,6 +16,8 @@ export type Queueing = {
   readonly sockets: SendQueues
   /** By bulk socket. */
   readonly overruns: readonly Overrun[]
+  /** Of recent fragmented datagrams. */
+  readonly verdicts: Int32Array
   /** By slot. */
   readonly taps: ReadQueues
   readonly receivers: ReadQueues
@@ -39,6 +42,7 @@ export function makeQueueing(worker = 0, workers = 1, senders = defaultSenders(w
     flows: new BulkFlows(sockets),
     sockets,
     overruns: Array.from({ length: BULK_SENDERS }, () => new Overrun()),
+    verdicts: makeVerdicts(),
     taps: new ReadQueues(PORTS_MAX, TAP_INTERVAL_MS),
     receivers: new ReadQueues(RECEIVERS, RECEIVE_INTERVAL_MS),
     senders,
