@@ -10,7 +10,7 @@ import { payloadOf, udpFrame } from '../frames.test-kit.ts'
 import { Lab } from '../lab.test-kit.ts'
 import { A, ACK, B, faultOf, payloadAt, PSH, shapeOf, TCP, unpacked } from '../offload/offload.test-kit.ts'
 import { anySpec, specOf, superFrame } from '../offload/superpacket.test-kit.ts'
-import { measureUsage } from '../shares/usage.ts'
+import { measureUsage, mergeUsage } from '../shares/usage.ts'
 import { SERIES_GAP_SECONDS } from './overruns.ts'
 import { DATAGRAM_BYTES, SHARED_SOCKET, TARGET_BYTES_MIN } from './send-queues.ts'
 import { signalCongestion } from './signal.ts'
@@ -245,6 +245,14 @@ test('the worker reports the port whose datagrams it keeps dropping, until that 
   lab.clock.advance(1000 * (SERIES_GAP_SECONDS + 1))
   send(1)
   t.deepEqual(measureUsage(near.plane).overruns, [])
+})
+
+test('a task that floods with several flows is reported once', t => {
+  const { near, send } = linkLab(1450)
+  send(3000, ...[1, 2, 3].map(sourcePort => datagram(1400, { sourcePort })))
+  const usage = measureUsage(near.plane)
+  t.deepEqual(mergeUsage([usage]).overruns.map(({ dropped }) => dropped), [near.drops().congestion])
+  t.is(mergeUsage([usage, usage]).overruns.length, 1, 'also by several workers')
 })
 
 test('with queueing off, nothing is dropped', t => {

@@ -79,8 +79,15 @@ export function mergeUsage(all: readonly Usage[]): Usage {
   return {
     tables: Object.fromEntries(TABLE_NAMES.map(name => [name, merge(name)])) as Usage['tables'],
     storm: all.flatMap(({ storm }) => storm ?? []).sort((a, b) => b.atSeconds - a.atSeconds)[0] ?? null,
-    overruns: all.flatMap(({ overruns }) => overruns),
+    overruns: sumBySender(all.flatMap(({ overruns }) => overruns)),
   }
+}
+
+/** A sender has a series of drops on each of its sockets. */
+function sumBySender(overruns: readonly OverrunUsage[]): OverrunUsage[] {
+  const add = (a: OverrunUsage, b: OverrunUsage): OverrunUsage => ({ sender: a.sender,
+    seconds: Math.max(a.seconds, b.seconds), dropped: a.dropped + b.dropped, sent: a.sent + b.sent })
+  return [...Map.groupBy(overruns, ({ sender }) => JSON.stringify(sender)).values()].map(each => each.reduce(add))
 }
 
 function overrunUsage(plane: Plane): OverrunUsage[] {
