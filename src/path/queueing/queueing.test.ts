@@ -11,6 +11,7 @@ import { Lab } from '../lab.test-kit.ts'
 import { A, ACK, B, faultOf, payloadAt, PSH, shapeOf, TCP, unpacked } from '../offload/offload.test-kit.ts'
 import { anySpec, specOf, superFrame } from '../offload/superpacket.test-kit.ts'
 import { measureUsage, mergeUsage } from '../shares/usage.ts'
+import { MS_MASK } from './codel.ts'
 import { SERIES_GAP_SECONDS } from './overruns.ts'
 import { DATAGRAM_BYTES, SHARED_SOCKET, TARGET_BYTES_MIN } from './send-queues.ts'
 import { signalCongestion } from './signal.ts'
@@ -108,6 +109,16 @@ for (const [name, frames, tos] of [['in batches', 8, 0], ['by the flow cache', 1
     t.is(near.count('flow_cache.hits') > 0, frames === 1)
   })
 }
+
+test('a stream and a flood fare the same when the clock wraps', t => {
+  const outcome = startMs => {
+    const { lab, near, queuedBytes, send } = linkLab(10_000)
+    lab.clock.advance(startMs - lab.clock.nowMs())
+    send(1500, stream({ segments: 3 }), ...Array(10).fill(datagram(1400)))
+    return [near.drops(), queuedBytes()]
+  }
+  t.deepEqual(outcome(MS_MASK - 1200), outcome(10_000))
+})
 
 test('a fast flood is bounded sooner than a slow one', t => {
   const firstDropMs = frames => {
