@@ -5,6 +5,7 @@ import { BULK_BYTES, BULK_BYTES_PER_MS, BulkFlows, EMPTY_MS, IDLE_MS, LIGHT, LIG
 import { Codel, MS_MASK } from './codel.ts'
 import { ReadQueues } from './read-queues.ts'
 import { ROUND_TRIP_MS_MAX, SendQueues, SHARED_SOCKET, TARGET_MS, TCP_SOURCE } from './send-queues.ts'
+import { makeQueueing } from './state.ts'
 
 const range = length => [...Array(length).keys()]
 
@@ -166,6 +167,19 @@ test('the target and the interval follow the round trip', t => {
 test('flows share the target, and a short path has the same as a long one beside it', t => {
   t.deepEqual([15, 16].map(ms => firstSignalMs([80, 80, 80, 80], ms)), ['never', 160])
   t.deepEqual([10, 11].map(ms => firstSignalMs([0, 80], ms)), ['never', 100])
+})
+
+test("datagrams may queue as much as the TCP of all workers, which is estimated from this one's", t => {
+  const isOverrun = (workers, datagramBytes) => {
+    const { sockets } = makeQueueing(0, workers)
+    const [tcp, udp] = [sockets.assign(7, TCP_SOURCE, 0), sockets.assign(7, 100, 0)]
+    for (const nowMs of range(3000)) {
+      sockets.sample(tcp, { queuedBytes: () => 400_000 }, 0, 0, nowMs)
+      sockets.sample(udp, { queuedBytes: () => datagramBytes }, 0, 0, nowMs)
+    }
+    return sockets.isOverrun(udp)
+  }
+  t.deepEqual([isOverrun(1, 700_000), isOverrun(2, 700_000), isOverrun(2, 900_000)], [true, false, true])
 })
 
 /** Sends a frame each millisecond for a second. Returns how many could use tunnel GSO, and whether a signal is due. */

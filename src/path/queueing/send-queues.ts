@@ -71,9 +71,11 @@ export class SendQueues implements Backlogs {
   readonly codel = new Codel(BULK_SENDERS, SEND_INTERVAL_MS)
   roundTrips: RoundTrips | null = null
   readonly #queues: readonly SendQueue[]
+  readonly #workers: number
   #lastAssigned = -1
 
-  constructor() {
+  constructor(workers = 1) {
+    this.#workers = workers
     this.#queues = Array.from({ length: BULK_SENDERS }, () => new SendQueue())
   }
 
@@ -201,14 +203,17 @@ export class SendQueues implements Backlogs {
     return Math.max(TARGET_MS, (sumMs / count | 0) * TARGET_PARTS[count]! >> 8)
   }
 
-  /** In a FIFO, datagrams also wait for TCP's queue. While they hold less than TCP does, they are not its cause. */
+  /**
+   * In a FIFO, datagrams also wait for TCP's queue. While they hold less than TCP does, they are not its cause. A hash
+   * spreads the flows over the workers, so each of the others is taken to have as much TCP queued as this one.
+   */
   #checkLimit(own: SendQueue, stepMs: number, nowMs: number): void {
     let tcpBytes = 0
     for (let socket = 0; socket < BULK_SENDERS; socket++) {
       const queue = this.#queues[socket]!
       if (queue !== own && hasTcpQueue(queue, nowMs)) tcpBytes += queue.queuedBytes
     }
-    const limitBytes = Math.max(DATAGRAM_BYTES + own.targetBytes, tcpBytes)
+    const limitBytes = Math.max(DATAGRAM_BYTES + own.targetBytes, this.#workers * tcpBytes)
     if (own.queuedBytes > limitBytes) own.excessMs = Math.min(own.excessMs + stepMs, BURST_MS)
     else own.excessMs = Math.max(own.excessMs - RECOVERY_FACTOR * stepMs, 0)
     // In KiB, because larger numbers would be allocated.

@@ -36,7 +36,7 @@ export type Queueing = {
 
 /** With the default number of source ports, the light flows of a worker share one, and so their UDP GSO batches. */
 export function makeQueueing(worker = 0, workers = 1, senders = defaultSenders(workers)): Queueing {
-  const sockets = new SendQueues()
+  const sockets = new SendQueues(workers)
   const isSpread = senders !== defaultSenders(workers)
   return {
     flows: new BulkFlows(sockets),
