@@ -9,6 +9,7 @@ import {
   type TransportHandlers,
 } from '../mesh/transport.ts'
 import { zeroCounters } from '../swim/context.ts'
+import { COST_MS, type MainThread } from './processor.test-kit.ts'
 
 /** Parts are of 1: 0.02 loses one datagram in fifty. */
 export type NetworkConditions = Readonly<{
@@ -120,6 +121,8 @@ export class FakeTransport implements MeshTransport {
   readonly #asked = new Map<number, Answer>()
   #id = 0
   #waiting: (() => void)[] | undefined
+  /** Null: its work takes no time. */
+  thread: MainThread | null = null
 
   constructor(network: FakeNetwork, address: MeshAddress) {
     this.#network = network
@@ -173,6 +176,7 @@ export class FakeTransport implements MeshTransport {
   send(to: MeshAddress, octets: Uint8Array): void {
     this.counters.datagramsOut += 1
     this.counters.datagramOctetsOut += octets.length
+    this.thread?.charge(COST_MS.send)
     const network = this.#network
     const route = network.translator.translate(this.address, to)
     if (route === null) return
@@ -190,7 +194,7 @@ export class FakeTransport implements MeshTransport {
       this.counters.datagramsIn += 1
       this.counters.datagramOctetsIn += octets.length
       this.#handlers?.datagram(from, octets)
-    })
+    }, 'receive')
   }
 
   exchange({ id, to: target, octets, awaitsAnswer, timeoutMs }: Exchange): void {
@@ -245,8 +249,9 @@ export class FakeTransport implements MeshTransport {
   }
 
   whenRead(then: () => void): void {
-    if (this.#waiting === undefined) this.#network.time.at(this.#network.time.nowMs(), then)
-    else this.#waiting.push(then)
+    if (this.#waiting !== undefined) this.#waiting.push(then)
+    else if (this.thread !== null) this.thread.whenRead(then)
+    else this.#network.time.at(this.#network.time.nowMs(), then)
   }
 
   async close(): Promise<void> {
@@ -264,9 +269,11 @@ export class FakeTransport implements MeshTransport {
     return reader?.push(octets) ?? reader?.end() ?? { fault: 'empty' }
   }
 
-  #run(run: () => void): void {
-    if (this.#waiting === undefined) run()
-    else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(run)
+  #run(run: () => void, queue: 'receive' | 'run' = 'run'): void {
+    if (this.#waiting !== undefined) {
+      if (this.#waiting.length < WAITING_MAX) this.#waiting.push(run)
+    } else if (this.thread !== null) this.thread[queue](run)
+    else run()
   }
 }
 

@@ -30,13 +30,13 @@ type News = Readonly<{ atMs: number; news: MeshNews }>
 /** An alarm that does not ring while its process stands still. */
 class FakeAlarm implements Alarm {
   readonly #time: FakeClock
-  readonly #isPaused: () => boolean
+  readonly #transport: FakeTransport
   #callOff: () => void = () => {}
   #missed: (() => void) | undefined
 
-  constructor(time: FakeClock, isPaused: () => boolean) {
+  constructor(time: FakeClock, transport: FakeTransport) {
     this.#time = time
-    this.#isPaused = isPaused
+    this.#transport = transport
   }
 
   set(inMs: number, ring: () => void): void {
@@ -44,7 +44,9 @@ class FakeAlarm implements Alarm {
     // Never at once: sums of times are rounded, and a timer that rings too early rings for ever.
     const atMs = this.#time.nowMs() + Math.max(TIMER_STEP_MS, inMs)
     this.#callOff = this.#time.at(atMs, () => {
-      if (this.#isPaused()) this.#missed = ring
+      const { isPaused, thread } = this.#transport
+      if (isPaused) this.#missed = ring
+      else if (thread !== null) thread.run(ring)
       else ring()
     })
   }
@@ -77,7 +79,7 @@ export class SimulatedNode {
     this.name = options.name
     this.#time = network.time
     this.transport = new FakeTransport(network, options.address)
-    this.#alarm = new FakeAlarm(network.time, () => this.transport.isPaused)
+    this.#alarm = new FakeAlarm(network.time, this.transport)
     this.mesh = new Mesh(options)
     this.driver = new MeshDriver({
       mesh: this.mesh, transport: this.transport, clock: network.time, alarm: this.#alarm,

@@ -4,6 +4,7 @@
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { Contact } from '../mesh/contact.ts'
+import { COST_MS, type MainThread } from '../simulation/processor.test-kit.ts'
 import { TABLES_MESSAGE } from './codec.ts'
 import type { Change, Peer, Persist, ReplicaMeta, StoredRow, TableSpec, TablesEffect, TablesEvent }
   from './events.ts'
@@ -60,6 +61,8 @@ export class SimNode {
   endpoints = new Map<string, Uint8Array>()
   wakeMs = Infinity
   isComplete: TablesOptions['isComplete']
+  /** Null: its work takes no time. */
+  thread: MainThread | null = null
 
   constructor(index: number) {
     this.index = index
@@ -107,6 +110,11 @@ export class World {
 
   at(atMs: number, run: () => void): void {
     this.#time.at(atMs, run)
+  }
+
+  /** A timer of a node, which waits for its main thread. */
+  timer(node: SimNode, atMs: number, run: () => void): void {
+    this.at(atMs, () => node.thread === null ? run() : node.thread.run(run))
   }
 
   /** Let the world go on until `untilMs`. */
@@ -184,6 +192,7 @@ export class World {
 
   send(from: SimNode, to: SimNode, octets: Uint8Array, isReliable: boolean): void {
     this.onMessage(octets.length + HEADER_OF_UDP)
+    from.thread?.charge(isReliable ? COST_MS.stream : COST_MS.send)
     const { dupPerMille, latePerMille, lossPerMille } = this.network
     if (this.#isCut(from, to)) return
     if (!isReliable && pick(this.random, 1000) < lossPerMille) return
@@ -191,7 +200,7 @@ export class World {
     for (let i = 0; i < copies; i += 1) {
       const lateMs = pick(this.random, 1000) < latePerMille ? pick(this.random, 50) : 0
       const delayMs = this.delayMs() * (isReliable ? 3 : 1) + lateMs
-      this.at(this.nowMs + delayMs, () => this.#deliver(from, to, octets))
+      this.at(this.nowMs + delayMs, () => this.#deliver(from, to, octets, isReliable))
     }
   }
 
@@ -213,13 +222,17 @@ export class World {
     return this.nodes.filter(node => node.tables !== null)
   }
 
-  #deliver(from: SimNode, to: SimNode, octets: Uint8Array): void {
+  #deliver(from: SimNode, to: SimNode, octets: Uint8Array, isReliable: boolean): void {
     if (to.tables === null || this.#isCut(from, to)) return
-    const run = (): void => octets[0] === TABLES_MESSAGE
-      ? this.step(to, { type: 'message', from: from.name, octets })
-      : this.onWord(to, from, octets)
-    if (!to.isPaused) run()
-    else if (to.inbox.length < INBOX_MAX) to.inbox.push(run)
+    const run = (): void => {
+      to.thread?.charge(COST_MS.kilobyte * octets.length / 1000 + (isReliable ? COST_MS.stream : 0))
+      if (octets[0] === TABLES_MESSAGE) this.step(to, { type: 'message', from: from.name, octets })
+      else this.onWord(to, from, octets)
+    }
+    if (to.isPaused) {
+      if (to.inbox.length < INBOX_MAX) to.inbox.push(run)
+    } else if (to.thread !== null) to.thread[isReliable ? 'run' : 'receive'](run)
+    else run()
   }
 
   #obey(node: SimNode, effects: readonly TablesEffect[]): void {
@@ -230,6 +243,7 @@ export class World {
         this.send(node, to, effect.octets, effect.reliable)
       } else if (effect.type === 'changed') {
         for (const { new: row } of effect.changes) this.#note(node, row)
+        node.thread?.charge(COST_MS.newRow * effect.changes.length)
         this.onChange(node, effect.changes)
       } else if (effect.type === 'restarting') {
         this.onChange(node, [])
@@ -266,7 +280,7 @@ export class World {
     const wakeMs = Math.max(tables.nextMs(), this.nowMs)
     if (wakeMs >= node.wakeMs && node.wakeMs > this.nowMs) return
     node.wakeMs = wakeMs
-    this.at(wakeMs, () => {
+    this.timer(node, wakeMs, () => {
       if (node.life !== life || node.wakeMs !== wakeMs) return
       node.wakeMs = Infinity
       if (!node.isPaused) this.step(node, { type: 'tick' })

@@ -3,6 +3,7 @@
 import { sameOctets } from '../../mesh/address.ts'
 import { type Contact, contactOf } from '../../mesh/contact.ts'
 import { SimulatedCluster, type SimulatedNode } from '../../simulation/mesh.test-kit.ts'
+import { MainThread, Processor } from '../../simulation/processor.test-kit.ts'
 import type { Peer, TableSpec } from '../../tables/events.ts'
 import {
   type NetworkSpec, QUIET_NETWORK, type SimNode, World,
@@ -29,11 +30,19 @@ export class MeshWorld extends World {
     this.mesh = mesh
   }
 
+  /** From now on the work of these nodes takes time, and they share so many cores. */
+  shareCores(cores: number, nodes: readonly SimNode[] = this.nodes): Processor {
+    const processor = new Processor(this.mesh.time, cores)
+    for (const node of nodes) node.thread = this.#members.get(node)!.transport.thread = new MainThread(processor)
+    return processor
+  }
+
   override start(...nodes: SimNode[]): void {
     for (const node of nodes) node.peers = new Map()
     super.start(...nodes)
     for (const node of nodes) {
       const member = this.mesh.add(node.name, node.index + 1, { epoch: node.epoch, meta: metaOf(node) })
+      member.transport.thread = node.thread
       this.#members.set(node, member)
     }
     const seeds = [...this.#members.values()].map(({ address }) => address)

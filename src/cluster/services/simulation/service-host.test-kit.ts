@@ -1,6 +1,7 @@
 // A node of a simulated cluster that runs services: tables, the orchestrator, and processes that
 // are not there. What the daemon does in services/agent.ts is done here in virtual time.
 import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
+import { COST_MS } from '../../simulation/processor.test-kit.ts'
 import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
 import { FEATURE_LEVEL } from '../../features/level.ts'
@@ -321,7 +322,7 @@ export class ServiceHost {
     if (atMs >= this.#wakeMs) return
     this.#wakeMs = atMs
     const life = this.#life
-    this.#world.at(atMs, () => {
+    this.#world.timer(this.node, atMs, () => {
       if (this.#life !== life || this.#wakeMs !== atMs) return
       this.#wakeMs = Infinity
       if (this.node.isPaused) this.#wake(this.#world.nowMs + 100)
@@ -339,6 +340,7 @@ export class ServiceHost {
   }
 
   #step(): void {
+    this.node.thread?.charge(COST_MS.pass)
     this.#publishVolumes()
     const events = this.#events
     this.#events = []
@@ -363,6 +365,7 @@ export class ServiceHost {
       start()
     }
     for (const id of stops) {
+      this.node.thread?.charge(COST_MS.stopTask)
       this.onStop(id, unheard.has(id))
       const task = this.local.get(id)
       this.#later(pick(this.#random, STOP_MAX_MS), () => {
@@ -392,6 +395,7 @@ export class ServiceHost {
 
   #start({ task: id, service, slot, networks }: StartOrder, program: string, orderedMs: number): void {
     if (!this.#machine!.isLive(id)) return
+    this.node.thread?.charge(COST_MS.startTask)
     const task: LocalTask = { id, service: service.id, slot, generation: service.generation, program,
       address: networks[0]?.address ?? null, orderedMs, begunMs: this.#world.nowMs, state: 'running' }
     this.local.set(id, task)
@@ -415,7 +419,7 @@ export class ServiceHost {
   /** @param isSure also when the daemon dies meanwhile: the signal is on its way */
   #later(inMs: number, run: () => void, isSure: boolean): void {
     const life = this.#life
-    this.#world.at(this.#world.nowMs + inMs, () => {
+    this.#world.timer(this.node, this.#world.nowMs + inMs, () => {
       if (isSure || this.#life === life) run()
     })
   }

@@ -1,0 +1,107 @@
+// CPU time for simulated daemons. Without it they handle any amount of work at once, so no simulation could overload one.
+// Each daemon has one main thread, and the threads that have work share the cores equally.
+import type { FakeClock } from '../../base/fake-clock.test-kit.ts'
+
+/**
+ * What work costs, in milliseconds. The figures are estimates, scaled so that a node that runs nothing pays about what a
+ * real daemon of release 0.4.0 paid on a 2 GHz core for a task that starts elsewhere: 8 ms.
+ */
+export const COST_MS = {
+  receive: 0.08,
+  send: 0.06,
+  /** Each end of a TCP connection that carries one message. */
+  stream: 0.5,
+  /** To decode a row or an entry of a hash tree, by its size. */
+  kilobyte: 0.05,
+  /** To check and store a new row, and to update what follows from it. */
+  newRow: 0.3,
+  /** A pass of the orchestrator and the other parts that follow the rows. */
+  pass: 2,
+  startTask: 20,
+  stopTask: 10,
+} as const
+
+/** How many datagrams of about 1 kB Linux queues: with the buffer that the daemon requests, and if it has the default. */
+export const SOCKET_DATAGRAMS = { requested: 1820, linuxDefault: 184 } as const
+/** libuv reads so many datagrams before it runs timers again. */
+const DATAGRAMS_PER_TURN = 32
+
+type Job = () => void
+
+export class Processor {
+  /** It may be a fraction, and may change at any time. */
+  cores: number
+  socketDatagramsMax: number = SOCKET_DATAGRAMS.requested
+  readonly time: FakeClock
+  /** The threads that have work. */
+  readonly busy = new Set<MainThread>()
+
+  constructor(time: FakeClock, cores: number) {
+    this.time = time
+    this.cores = cores
+  }
+}
+
+export class MainThread {
+  usedMs = 0
+  /** Datagrams that found the socket full. */
+  overflows = 0
+  readonly #processor: Processor
+  readonly #timers: Job[] = []
+  readonly #socket: Job[] = []
+  /** What is left of this turn of the event loop. */
+  #turn: Job[] = []
+  #owedMs = 0
+
+  constructor(processor: Processor) {
+    this.#processor = processor
+  }
+
+  /** Delays the next job. */
+  charge(ms: number): void {
+    this.usedMs += ms
+    this.#owedMs += ms
+    this.#wake()
+  }
+
+  /** For a timer that is due, and for anything else that is never dropped. */
+  run(job: Job): void {
+    this.#timers.push(job)
+    this.#wake()
+  }
+
+  receive(job: Job): void {
+    if (this.#socket.length >= this.#processor.socketDatagramsMax) return void (this.overflows += 1)
+    this.#socket.push(() => {
+      this.charge(COST_MS.receive)
+      job()
+    })
+    this.#wake()
+  }
+
+  /** Runs `job` after the datagrams that wait now. */
+  whenRead(job: Job): void {
+    this.#socket.push(job)
+    this.#wake()
+  }
+
+  #wake(): void {
+    const { busy, time } = this.#processor
+    if (busy.has(this)) return
+    busy.add(this)
+    time.after(0, () => this.#work())
+  }
+
+  #work(): void {
+    const { busy, cores, time } = this.#processor
+    while (this.#owedMs === 0) {
+      if (this.#turn.length === 0)
+        this.#turn = [...this.#timers.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
+      const job = this.#turn.shift()
+      if (job === undefined) return void busy.delete(this)
+      job()
+    }
+    time.after(this.#owedMs * Math.max(1, busy.size / cores), () => this.#work())
+    this.#owedMs = 0
+  }
+}
