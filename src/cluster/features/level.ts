@@ -84,6 +84,8 @@ export const FEATURES = {
   tagPulls: 9,
   /** Another subnet for an ingress network that is in use. An older node would leave tasks their old addresses too. */
   ingressSubnet: 9,
+  /** The messages with which a node reserves a slot before it claims it. */
+  reservations: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -59,6 +59,7 @@ export class MeshDriver {
     this.#waiting.push(event)
     if (this.#isBusy) return
     this.#isBusy = true
+    this.#noteLag()
     try {
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
         const { lastRoundMs } = this.mesh.keepAlive
@@ -90,11 +91,17 @@ export class MeshDriver {
     }
   }
 
+  #noteLag(): void {
+    const nowMs = this.#clock.nowMs()
+    this.mesh.lag.note(nowMs, nowMs - this.#alarmMs)
+  }
+
   #setAlarm(): void {
     const nextMs = this.mesh.nextMs()
     if (nextMs === this.#alarmMs || this.#isClosed) return
     this.#alarmMs = nextMs
     this.#alarm.set(nextMs - this.#clock.nowMs(), () => {
+      this.#noteLag()
       this.#alarmMs = Infinity
       this.handle({ type: 'tick' })
     })

@@ -20,6 +20,7 @@ import { DualStackMembers } from './dual-stack-members.ts'
 import type { MeshEffect, MeshEvent, MeshKeys } from './events.ts'
 import { KeepAlive, type KeepAliveEffect, type KeepAliveState } from './keepalive.ts'
 import { KEEP_ALIVE } from './keepalive-message.ts'
+import { Lag } from './lag.ts'
 import { LocalPaths, type NatAddress } from './local-paths.ts'
 import { openPacket, packetOverheadOctets, sealPacket, type SealTerms } from './packet.ts'
 import { PATH_MESSAGE } from './path-message.ts'
@@ -81,6 +82,8 @@ export class Mesh {
   readonly swim: Swim
   readonly keepAlive: KeepAlive
   readonly paths: LocalPaths
+  /** Whoever runs the mesh reports its delays here. */
+  readonly lag = new Lag()
   readonly counters: MeshCounters = zeroCounters(MESH_COUNTERS)
   readonly #options: MeshOptions
   readonly #envelope: Envelope

@@ -1,5 +1,6 @@
 // What the orchestrator is told, and what it wants to have done.
 import type { Contact } from '../mesh/contact.ts'
+import type { LagState } from '../mesh/lag.ts'
 import type { Write } from '../tables/events.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
 import type { ServiceTaskRow } from './rows.ts'
@@ -10,6 +11,8 @@ export type JudgePurpose = 'judge slots' | 'judge jobs and owned slots'
 export type Surroundings = Readonly<{
   /** How well this node hears another; null if it has not met it. */
   contact: (node: string) => Contact | null
+  /** Absent: this node never lags. */
+  lag?: LagState | undefined
   /** This node's packet path does what the facts say. */
   isFollowed: boolean
   /** Why a lease is not given, by leaseKey(); null: it is about to be. */

@@ -15,7 +15,7 @@ export type Snapshot = OrchestrationFacts & Readonly<{
   networks: ReadonlyMap<string, Readonly<{ name: string }>>
   mayJudge: boolean
   isFollowed: boolean
-}> & Pick<Surroundings, 'mustNotClaim' | 'occupantOf' | 'unlisted'>
+}> & Pick<Surroundings, 'lag' | 'mustNotClaim' | 'occupantOf' | 'unlisted'>
 
 /** Makes a map equal to `entries`, changing only the keys that differ. */
 export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, V]>): void {
@@ -95,11 +95,11 @@ export class CheckedOrchestrator {
 
   step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
     const mayJudge = this.#mayJudge ||= snapshot.mayJudge
-    const { isFollowed, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
+    const { isFollowed, lag, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
     const contact = (id: string) => nodes.find(node => node.id === id)?.contact ?? null
     factsOf(snapshot, this.facts, this.#last)
     this.#last = snapshot
-    const surroundings = { mayJudge, isFollowed, contact, mustNotClaim, occupantOf, timeoutMsOf, unlisted }
+    const surroundings = { mayJudge, isFollowed, contact, lag, mustNotClaim, occupantOf, timeoutMsOf, unlisted }
     const orders = this.#machine.step(now, surroundings, events)
     if (this.#twin === null) return orders
     this.#twin.recompute()

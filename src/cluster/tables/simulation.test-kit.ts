@@ -4,6 +4,7 @@
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { Contact } from '../mesh/contact.ts'
+import type { Lag } from '../mesh/lag.ts'
 import { COST_MS, type MainThread } from '../simulation/processor.test-kit.ts'
 import { TABLES_MESSAGE } from './codec.ts'
 import type { Change, Peer, Persist, ReplicaMeta, StoredRow, TableSpec, TablesEffect, TablesEvent }
@@ -63,6 +64,8 @@ export class SimNode {
   isComplete: TablesOptions['isComplete']
   /** Null: its work takes no time. */
   thread: MainThread | null = null
+  /** Of its mesh, if it has one. */
+  lag: Lag | undefined
 
   constructor(index: number) {
     this.index = index

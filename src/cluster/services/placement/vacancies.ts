@@ -8,7 +8,7 @@ import type { SlotPlan } from './slot-plans.ts'
  * for so long: most often the task is there again.
  */
 export const VANISHED_MS = 3000
-/** A slot that its node does not take by then is taken by any other. */
+/** A slot that its node does not take by then is taken by another: see tasks/takeovers.ts. */
 export const OTHERS_WAIT_MS = 10_000
 
 type Seen = Readonly<{
@@ -33,6 +33,11 @@ export class Vacancies {
   follow(key: string, plan: SlotPlan | undefined, nowMs: number): void {
     if (plan === undefined) this.#slots.delete(key)
     else this.#slots.set(key, seen(plan, this.#slots.get(key), nowMs))
+  }
+
+  /** Whether the task of a slot has gone out of sight without ending. */
+  hasVanished(key: string): boolean {
+    return this.#slots.get(key)!.vanishedAtMs !== null
   }
 
   /** When a task may be started in a slot that nobody has; its delayMs must not be null. */

@@ -43,6 +43,7 @@ export class MeshWorld extends World {
     for (const node of nodes) {
       const member = this.mesh.add(node.name, node.index + 1, { epoch: node.epoch, meta: metaOf(node) })
       member.transport.thread = node.thread
+      node.lag = member.mesh.lag
       this.#members.set(node, member)
     }
     const seeds = [...this.#members.values()].map(({ address }) => address)

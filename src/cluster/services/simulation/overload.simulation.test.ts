@@ -2,7 +2,8 @@
 import test from 'ava'
 import { BusyCluster } from './overload.test-kit.ts'
 
-test('nine nodes that share one core start more tasks than a new service has replicas', t => {
+test('nine nodes that share one core start each task of a new service once', t => {
   const work = new BusyCluster(1, 9, 1).create(200)
-  t.true(work.starts > 210 && work.stops > 10, JSON.stringify(work))
+  t.like(work, { starts: 200, stops: 0 })
+  t.true(work.claims <= 220, `${work.claims} claims`)
 })

@@ -262,6 +262,7 @@ export class ServiceHost {
       volumes: this.#made('volumes', TABLE_VOLUME, rows =>
         new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
       onPartition: this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition,
+      lag: this.node.lag?.stateAt(this.#world.nowMs),
       networks: NETWORKS, mayJudge, isFollowed: true, mustNotClaim: this.mustNotClaim &&= !mayJudge,
       unlisted: () => this.#hosts.filter(({ isRemoved, node }) => !isRemoved && this.node.peers.has(node.name)
         && this.#tables.get(TABLE_NODE)?.has(`${node.id}/node`) === false).map(({ node }) => node.id),

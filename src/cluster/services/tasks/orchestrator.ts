@@ -23,15 +23,18 @@ import { OwnTasks } from './own-tasks.ts'
 import { PERMIT_MESSAGE } from './permit-message.ts'
 import { Permits } from './permits.ts'
 import { serviceOfKey, tombstoneKey, TombstoneSweeper } from '../removals.ts'
+import { RESERVATION_MESSAGE } from './reservation-message.ts'
+import { Reservations } from './reservations.ts'
 import { RolloutDriver } from '../rollout/rollout.ts'
 import { previousKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { compareSlots, policyIn, replaceOrder } from '../slots.ts'
 import { Starts } from './starts.ts'
 import { type Step, TaskAgenda } from './step.ts'
+import { Takeovers } from './takeovers.ts'
 import { isCurrent, isOutdated } from '../templates.ts'
 import { APART_LOOK_MS, Terms } from './terms.ts'
-import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
+import { slotKey } from '../placement/vacancies.ts'
 
 /** How often a node checks whether it may judge slots, or hears a majority. */
 const CAUGHT_UP_LOOK_MS = 100
@@ -59,11 +62,12 @@ export class Orchestrator {
   readonly #driver: RolloutDriver
   readonly #sweeper: TombstoneSweeper
   readonly #recorder: JobRecorder
-  readonly #vacancies = new Vacancies()
+  readonly #takeovers: Takeovers
   readonly #terms = new Terms()
   /** By slotKey(), by the ids of own tasks, and by service id. */
   readonly #due = { slots: new Agenda(), tasks: new TaskAgenda(), services: new Agenda() }
   readonly #permits: Permits
+  readonly #reservations: Reservations
   readonly #gate: MajorityGate
   readonly #starts: Starts
   readonly #evacuation = new Evacuation(this.#due.tasks)
@@ -84,7 +88,9 @@ export class Orchestrator {
     for (const own of this.#own) this.#terms.add(own, true)
     this.#permits = new Permits(options.node, this.#own, this.#due.tasks)
     this.#gate = new MajorityGate(options.node, this.#due.tasks)
-    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits, this.#gate)
+    this.#takeovers = new Takeovers(options.node)
+    this.#reservations = new Reservations(options.node, this.#due.tasks)
+    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits, this.#gate, this.#reservations)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
   }
@@ -94,6 +100,7 @@ export class Orchestrator {
    * @param from its id; null when nobody is known where the message came from
    */
   hear(nowMs: number, from: string | null, octets: Uint8Array): boolean {
+    if (octets[0] === RESERVATION_MESSAGE) return this.#reservations.hear(from, octets)
     return octets[0] === PERMIT_MESSAGE ? this.#permits.hear(from, octets) : this.#drains.hear(nowMs, from, octets)
   }
 
@@ -119,7 +126,7 @@ export class Orchestrator {
     const facts = this.#facts
     const decider = this.#decider = new Decider()
     for (const unwatch of this.#unwatch) unwatch()
-    for (const key of this.#vacancies.keys()) slots.mark(key)
+    for (const key of this.#takeovers.keys()) slots.mark(key)
     for (const id of this.#driver.driven) services.mark(id)
     this.#hasNodeChanged = true
     this.#unwatch = [
@@ -142,6 +149,7 @@ export class Orchestrator {
       facts.tasks.watch((_, after, before) => {
         const { id, node, service } = (after ?? before)!
         services.mark(service)
+        this.#reservations.follow((after ?? before)!)
         // Of its own tasks the machine knows more than their rows say.
         if (node === this.#node) return tasks.mark(id)
         decider.setTask(after, before)
@@ -182,6 +190,7 @@ export class Orchestrator {
     }
     const { services, slots } = this.#takeChanges(step)
     this.#permits.answer(step)
+    this.#reservations.begin(step)
     this.#gate.begin(nowMs)
     this.#evacuation.begin(step, this.#own)
     const ids = this.#due.tasks.take(nowMs)
@@ -193,8 +202,9 @@ export class Orchestrator {
     const managed = [...services].sort().flatMap(id => this.#manage(step, id))
     const orders = this.#advanceAll(step, ids)
     let wakeAtMs = nowMs + (this.#mayJudge ? this.#terms.lookInMs : APART_LOOK_MS)
+    wakeAtMs = Math.min(wakeAtMs, this.#reservations.wakeAtMs(nowMs))
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
-    words.push(...this.#permits.takeWords(step))
+    words.push(...this.#permits.takeWords(step), ...this.#reservations.takeWords())
     return { ...orders, writes: [...orders.writes, ...managed], words,
       isCalling: this.#terms.isCalling || this.#gate.isCalling,
       wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }
@@ -208,7 +218,8 @@ export class Orchestrator {
   }
 
   /** Updates the plans, and marks the own tasks that are affected. Returns the services and the slots to look at. */
-  #takeChanges({ mayJudge, now: { nowMs } }: Step): { services: Set<string>; slots: SlotPlan[] } {
+  #takeChanges(step: Step): { services: Set<string>; slots: SlotPlan[] } {
+    const { mayJudge, now: { nowMs } } = step
     const due = this.#due
     if (this.#hasNodeChanged || (mayJudge && !this.#mayJudge)) {
       for (const own of this.#own) due.tasks.mark(own.id)
@@ -224,7 +235,7 @@ export class Orchestrator {
     const slots = [...due.slots.take(nowMs)].flatMap(key => {
       const service = serviceOfKey(key)
       const plan = this.#decider.planOf({ service, slot: key.slice(service.length + 1) })
-      this.#vacancies.follow(key, plan, nowMs)
+      this.#takeovers.follow(step, key, plan)
       return plan ?? []
     })
     const services = due.services.take(nowMs)
@@ -318,10 +329,7 @@ export class Orchestrator {
     // Another node takes the slot meanwhile, if one may.
     const acceptsAtMs = offered.length > 0 && step.acceptsTasks?.() === false ? nowMs + ACCEPT_POLL_MS : nowMs
     const claimed = (self === undefined ? [] : offered).flatMap(plan => {
-      const freeAtMs = this.#vacancies.freeAtMs(plan)
-      // When a majority returns, the slot's node gets its time again.
-      const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
-        plan.node === this.#node ? freeAtMs : Math.max(freeAtMs, this.#gate.refusedMs) + OTHERS_WAIT_MS)
+      const atMs = Math.max(patientUntilMs(plan), acceptsAtMs, this.#takeovers.claimAtMs(step, plan, this.#gate.refusedMs))
       if (atMs > nowMs || step.mustNotClaim === true || !this.#gate.mayClaim(step, plan)) {
         const key = slotKey(plan.service.id, plan.slot)
         const isPolled = !this.#mayJudge || atMs <= nowMs
@@ -331,6 +339,7 @@ export class Orchestrator {
         return []
       }
       const own = this.#own.add(this.#makeId(), claimRow(plan.service, plan, wallMs), nowMs)
+      this.#reservations.add(step, own, plan)
       this.#gate.add(step, own, plan)
       this.#terms.add(own, majority.isAnyMissing)
       return [own]
@@ -364,7 +373,8 @@ export class Orchestrator {
     const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row), now)
     forgets.push(...surplus)
     const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
-      const write = this.#own.write(id, facts.tasks)
+      this.#own.publish(id)
+      const write = this.#reservations.holdsBack(id) ? null : this.#own.write(id, facts.tasks)
       if (write !== null) this.#due.tasks.mark(id) // to check that the row has changed
       return write ?? []
     })

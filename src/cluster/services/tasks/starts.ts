@@ -12,6 +12,7 @@ import { leaseSlot } from '../slots.ts'
 import type { MajorityGate } from './majority-gate.ts'
 import type { OwnTask } from './own-task.ts'
 import type { Permits } from './permits.ts'
+import type { Reservations } from './reservations.ts'
 import type { Step, TaskAgenda } from './step.ts'
 import { isLaunched } from './task-state.ts'
 import type { Terms } from './terms.ts'
@@ -30,16 +31,18 @@ export class Starts {
   readonly #terms: Terms
   readonly #permits: Permits
   readonly #gate: MajorityGate
+  readonly #reservations: Reservations
   /** Shared by the tasks that were claimed together: when one of them last got its addresses. */
   readonly #batches = new WeakMap<OwnTask, { servedMs: number }>()
   /** Of standby tasks: since when the node of the task that they replace has been unreachable. */
   readonly #orphanedMs = new WeakMap<OwnTask, number>()
 
-  constructor(due: TaskAgenda, terms: Terms, permits: Permits, gate: MajorityGate) {
+  constructor(due: TaskAgenda, terms: Terms, permits: Permits, gate: MajorityGate, reservations: Reservations) {
     this.#due = due
     this.#terms = terms
     this.#permits = permits
     this.#gate = gate
+    this.#reservations = reservations
   }
 
   /** @param tasks claimed in one step */
@@ -53,10 +56,11 @@ export class Starts {
     const { service } = plan
     const { decider, facts, now, self } = step
     if (self === undefined || !own.isLive || isLaunched(own.state) || this.#terms.holdsBack(own)) return null
+    if (this.#reservations.holdsBack(own.id)) return null
     const awaitsManager = facts.managers.length === 0 && facts.restarting.some(({ role }) => role === 'manager')
     if (awaitsManager && filesOf(service.spec.task).length > 0) return null
     const isAlone = facts.nodes.size - facts.awayCount === Number(self.isAlive)
-    if (!isAlone && this.#due.mustWait(own, now.nowMs, own.sinceMs + SETTLE_MS)) return null
+    if (!isAlone && this.#due.mustWait(own, now.nowMs, this.#reservations.announcedMs(own) + SETTLE_MS)) return null
     own.apply({ type: 'settled' }, now)
     const networks = this.#hasPolicies(step, service, own) ? this.#addresses(step, service, own) : null
     if (networks === null) return null

@@ -15,6 +15,7 @@ import { ReachCaller } from '../../../cluster/identity/reach.ts'
 import { activeRole, isSteppingDown } from '../../../cluster/identity/roles.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../../cluster/mesh/contact.ts'
+import type { LagState } from '../../../cluster/mesh/lag.ts'
 import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
 import { RpcClient } from '../../../cluster/rpc/client.ts'
 import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
@@ -390,6 +391,10 @@ export class ClusterLife implements ClusterLink {
 
   contact(nodeId: string): Contact | null {
     return contactOf(this.node.mesh, this.records.nodes.get(nodeId)?.name ?? '')
+  }
+
+  get lag(): LagState {
+    return this.node.mesh.lag.stateAt(this.#host.clock.nowMs())
   }
 
   callAll(): void {

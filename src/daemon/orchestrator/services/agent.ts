@@ -15,6 +15,7 @@ import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { DRAIN_MESSAGE } from '../../../cluster/services/tasks/drain-message.ts'
 import { PERMIT_MESSAGE } from '../../../cluster/services/tasks/permit-message.ts'
+import { RESERVATION_MESSAGE } from '../../../cluster/services/tasks/reservation-message.ts'
 import { Orchestrator } from '../../../cluster/services/tasks/orchestrator.ts'
 import { fillPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import type { LocalEvent, Now, RestoredTask, StartOrder, Surroundings } from '../../../cluster/services/orders.ts'
@@ -130,7 +131,9 @@ export class ServiceAgent {
     const { log, state, tasks: { remnants } } = this.#parts
     this.#rest()
     this.#link = link
-    for (const tag of [DRAIN_MESSAGE, PERMIT_MESSAGE]) link.onMessage(tag, (from, bytes) => this.#hear(link, from, bytes))
+    for (const tag of [DRAIN_MESSAGE, PERMIT_MESSAGE, RESERVATION_MESSAGE]) {
+      link.onMessage(tag, (from, bytes) => this.#hear(link, from, bytes))
+    }
     this.#waits = new AbortController()
     setMaxListeners(0, this.#waits.signal)
     const local = new Map(state.tasks.list().filter(task => task.service !== null)
@@ -208,7 +211,7 @@ export class ServiceAgent {
     let occupants: ReadonlyMap<string, string> | undefined
     return {
       mayJudge: link.replica.may('judge slots'), isFollowed: link.isFollowed && plane.publisher.isCurrent,
-      mustNotClaim: !link.replica.may('claim slots'), timeoutMsOf,
+      mustNotClaim: !link.replica.may('claim slots'), timeoutMsOf, lag: link.lag,
       contact: id => link.contact(id),
       mayStop: (task, service) => this.#parts.mayStop?.(task, service) ?? true,
       acceptsTasks: () => tasks.unit.acceptsTasks,

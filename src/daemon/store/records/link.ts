@@ -4,6 +4,7 @@ import { NotManagerError } from '../../../base/errors.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { Contact } from '../../../cluster/mesh/contact.ts'
+import type { LagState } from '../../../cluster/mesh/lag.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
 import type { SealingRow } from '../../../cluster/sealing/rows.ts'
 import type { FloatingCounters } from '../../../cluster/floating/counters.ts'
@@ -45,6 +46,7 @@ export interface ClusterLink {
   readonly replica: ReplicaView
   /** The other nodes of the cluster that gossip knows, including those that are down. */
   readonly peerIds: readonly string[]
+  readonly lag: LagState
   /** The packet path was given all that the rows say. */
   readonly isFollowed: boolean
   /** Rows of tasks of services that this node wrote before it was stopped, by task id. */
