@@ -109,11 +109,12 @@ export function doubtOf(peer: KeepAlivePeer, nowMs: number,
  * to; with everybody when there are not more.
  */
 export function neighbours(self: string, others: readonly string[], peersMax: number):
-Readonly<{ sentTo: ReadonlySet<string>; listenedTo: ReadonlySet<string> }> {
+Readonly<{ ring: readonly string[]; sentTo: ReadonlySet<string>; listenedTo: ReadonlySet<string> }> {
   const after = others.filter(name => name > self).sort()
   const before = others.filter(name => name < self).sort()
   const ring = [...after, ...before]
   return {
+    ring,
     sentTo: new Set(ring.slice(0, peersMax)),
     listenedTo: new Set(ring.slice(Math.max(0, ring.length - peersMax))),
   }

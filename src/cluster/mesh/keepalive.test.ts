@@ -20,9 +20,9 @@ class Wires {
   readonly recorded: { from: string; to: string; octets: Uint8Array }[] = []
   #onTheWay: { atMs: number; from: string; to: string; octets: Uint8Array }[] = []
 
-  constructor(names: string[]) {
+  constructor(names: string[], isLagging?: () => boolean) {
     for (const name of names) {
-      this.members.set(name, new KeepAlive({ name, epoch: 100, nowMs: 0 }))
+      this.members.set(name, new KeepAlive({ name, epoch: 100, nowMs: 0, isLagging }))
     }
     this.meet()
   }
@@ -223,6 +223,21 @@ test('in a large cluster only neighbours are kept up, and the others learn of do
   wires.runFor(3000)
   for (const [name, member] of wires.members) {
     if (name !== 'n07') t.is(member.stateOf(wires.nowMs, 'n07')?.doubt, null, name)
+  }
+})
+
+test('four members report silent ones, also several in a row, and members that lag report none', t => {
+  const names = Array.from({ length: 24 }, (_, i) => `n${String(i).padStart(2, '0')}`)
+  const silent = names.slice(2, 8)
+  const others = names.filter(name => !silent.includes(name))
+  for (const isLagging of [false, true]) {
+    const wires = new Wires(names, () => isLagging)
+    wires.runFor(700)
+    wires.passes = (from, to) => !silent.includes(from) && !silent.includes(to)
+    wires.runFor(1100)
+    t.deepEqual(others.filter(name => wires.members.get(name)!.counters.doubtsOut > 0), isLagging ? [] : names.slice(8, 12))
+    const isInformed = (name: string) => silent.every(one => wires.members.get(name)!.stateOf(wires.nowMs, one)!.doubt)
+    t.is(others.every(isInformed), !isLagging)
   }
 })
 

@@ -4,7 +4,8 @@
 // was last heard from the other side, so a loss in one direction is seen at both ends.
 //
 // In a large cluster everybody exchanges them only with its neighbours in the order of
-// names, and tells all others whom it doubts; two such words count like own silence.
+// names. The first few that listen to a silent member report it to those that do not listen to it; two such reports
+// count like own silence.
 //
 // Waking an idle process costs much more than handling a message. So members bring their rounds into step, and each
 // then sends and receives all keepalives of an interval in one burst.
@@ -48,6 +49,8 @@ type KeepAliveOptions = Readonly<{
   epoch: number
   nowMs: number
   timings?: KeepAliveTimings
+  /** See lag.ts. Default: never. */
+  isLagging?: (nowMs: number) => boolean
 }>
 
 /** Own messages whose times are kept, for round trips. */
@@ -56,6 +59,8 @@ const SENT_KEPT = 32
 const PAUSE_TIMES = 2
 /** Doubts that last are said again after so many rounds. */
 const ROUNDS_PER_WORD = 3
+/** Of the members that listen to a silent one, so many report it: twice as many as are needed. */
+const REPORTERS = 4
 /** How far a round may move toward that of the pacer. Three such intervals are still too short for a doubt. */
 const SLEW_MS = 5
 
@@ -64,6 +69,7 @@ export class KeepAlive {
   readonly #name: string
   #epoch: number
   readonly #timings: KeepAliveTimings
+  readonly #isLagging: (nowMs: number) => boolean
   readonly #peers = new Map<string, KeepAlivePeer>()
   readonly #sentMs = new Float64Array(SENT_KEPT)
   /** The last of our messages, and of our words on others. */
@@ -73,12 +79,15 @@ export class KeepAlive {
   #nextRoundMs: number
   /** The peer whose rounds this member follows. It has a lower name, so there are no cycles. */
   #pacer: string | undefined
+  /** The peers in the order of names, starting after this member. It listens to the last of them. */
+  #ring: readonly KeepAlivePeer[] = []
   #effects: KeepAliveEffect[] = []
 
-  constructor({ epoch, name, nowMs, timings }: KeepAliveOptions) {
+  constructor({ epoch, isLagging = () => false, name, nowMs, timings }: KeepAliveOptions) {
     this.#name = name
     this.#epoch = epoch
     this.#timings = timings ?? KEEP_ALIVE_TIMINGS
+    this.#isLagging = isLagging
     this.#nextRoundMs = nowMs
   }
 
@@ -87,7 +96,7 @@ export class KeepAlive {
     return this.#do(() => {
       const known = new Set(names)
       for (const peer of this.#peers.values()) if (!known.has(peer.name)) this.#drop(nowMs, peer)
-      const { sentTo, listenedTo } = neighbours(this.#name, names, this.#timings.peersMax)
+      const { listenedTo, ring, sentTo } = neighbours(this.#name, names, this.#timings.peersMax)
       this.#pacer = [...listenedTo].filter(name => name < this.#name).sort()[0]
       for (const name of names) {
         const peer = this.#peers.get(name) ?? makeKeepAlivePeer(name)
@@ -100,6 +109,7 @@ export class KeepAlive {
         peer.isSentTo = isSentTo
         peer.isListenedTo = listenedTo.has(name)
       }
+      this.#ring = ring.map(name => this.#peers.get(name)!)
     })
   }
 
@@ -137,9 +147,11 @@ export class KeepAlive {
       for (const peer of this.#peers.values()) {
         if (this.#judge(nowMs, peer) && peer.doubt === 'silent') isNew = true
       }
+      // The silence may be this member's own backlog, so it adds no messages for it.
+      if (this.#isLagging(nowMs)) return isRound ? this.#round(nowMs) : undefined
       // A peer that still hears this member learns at once that it is not heard.
       if (isRound || isNew) this.#round(nowMs)
-      if (isNew || (isRound && this.#counter % ROUNDS_PER_WORD === 0)) this.#tellDoubts(isNew)
+      if (isNew || (isRound && this.#counter % ROUNDS_PER_WORD === 0)) this.#tellDoubts()
     })
   }
 
@@ -244,14 +256,25 @@ export class KeepAlive {
   }
 
   /** For those who do not listen themselves: where all listen to all, nobody needs it. */
-  #tellDoubts(isNew: boolean): void {
-    if (this.#peers.size <= this.#timings.peersMax) return
-    const names = [...this.#peers.values()].filter(peer => peer.doubt === 'silent')
-      .map(({ name }) => name)
-    if (names.length === 0 && !isNew) return
+  #tellDoubts(): void {
+    const { peersMax } = this.#timings
+    const ring = this.#ring
+    if (ring.length <= peersMax) return
+    const names: string[] = []
+    let farthest = 0
+    // Going back from this member, each peer that is not silent is a reporter of those before it.
+    for (let back = 1, reporters = 0; back <= peersMax && reporters < REPORTERS; back += 1) {
+      const peer = ring.at(-back)!
+      if (peer.doubt === 'silent') {
+        names.push(peer.name)
+        farthest = back
+      } else reporters += 1
+    }
+    if (names.length === 0) return
     this.#word += 1
     const octets = encodeDoubts({ kind: 'doubts', epoch: this.#epoch, counter: this.#word, names })
-    for (const peer of this.#peers.values()) {
+    // The next peers listen to all of those themselves.
+    for (const peer of ring.slice(peersMax - farthest)) {
       this.counters.doubtsOut += 1
       this.#effects.push({ type: 'send', to: peer.name, octets })
     }

@@ -112,7 +112,8 @@ export class Mesh {
     const packetOctetsMax = this.#envelope.roomOctets
     this.swim = new Swim({ ...options, incarnation: epoch, packetOctetsMax,
       memberAddressOf: seed => this.#senderOf(seed) })
-    this.keepAlive = new KeepAlive({ epoch, name, nowMs, timings: options.keepAliveTimings })
+    this.keepAlive = new KeepAlive({ epoch, name, nowMs, timings: options.keepAliveTimings,
+      isLagging: atMs => this.lag.isLagging(atMs) })
     const { address: { host }, localHost = host, random } = options
     this.paths = new LocalPaths({ advertised: host, local: localHost }, {
       random, onChange: (advertised, local) => this.#pathChanged(advertised, local),
