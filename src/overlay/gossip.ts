@@ -154,7 +154,7 @@ export class ClusterNode {
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: parts.tables, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, isComplete: parts.isComplete, voidFromMs: parts.voidFromMs, keepsRows: true,
-      order: parts.order,
+      order: parts.order, isLagging: () => this.mesh.lag.isLagging(clock.nowMs()),
       failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())

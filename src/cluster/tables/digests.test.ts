@@ -1,9 +1,10 @@
 // How soon nodes compare their tables again.
 import test from 'ava'
-import { DIGEST_MS, DIGEST_NEWS_MS, FLOOD_MS, FLOOD_ROWS, HOT_PEERS, HOT_ROUNDS } from './digests.ts'
+import { DIGEST_LAGGING_MS, DIGEST_MS, DIGEST_NEWS_MS, HOT_PEERS, HOT_ROUNDS } from './digests.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
 import { lastOf } from './merkle-tree.ts'
 import { Bench, peer, rowOf } from './pair.test-kit.ts'
+import { FLOOD_MS, FLOOD_ROWS } from './pressure.ts'
 import { SPECS, WALL_START_MS } from './simulation.test-kit.ts'
 
 const [b, c] = [peer('b'), peer('c')]
@@ -12,8 +13,8 @@ const MISSED = { key: 'k', ms: WALL_START_MS, counter: 0, hash: 1 }
 const LATE = 1.1
 
 /** A machine that has met its peers a while ago, and has just asked one of them. */
-function bench(): Bench {
-  const a = new Bench('a')
+function bench(isLagging?: () => boolean): Bench {
+  const a = new Bench('a', { isLagging })
   a.peers(b, c)
   a.pass(5 * DIGEST_MS)
   a.said()
@@ -47,6 +48,37 @@ for (const [what, body, isDifference] of [
     else t.true(count <= 2, `${count} digests`)
   })
 }
+
+/** How many digests it sends in 10 s, in which it sees a difference ten times a second. */
+function digestsWhileDiffering(a: Bench): number {
+  for (let n = 0; n < 100; n += 1) {
+    a.hear(b, encodeList(SPECS, 0, 0, []))
+    a.pass(100)
+  }
+  return digests(a)
+}
+
+test('a difference that brings no rows stops causing quick rounds, until a repair brings one or it has ended', t => {
+  const repair = (a: Bench) => a.get(b, [rowOf('b', SPECS, 'k', 'missed')])
+  for (const reset of [repair, (a: Bench) => a.pass(15 * DIGEST_MS)]) {
+    const a = bench()
+    digestsWhileDiffering(a)
+    t.true(digestsWhileDiffering(a) <= 11)
+    reset(a)
+    a.said()
+    t.true(digestsWhileDiffering(a) >= 2 * HOT_ROUNDS * HOT_PEERS)
+  }
+})
+
+test('a node that lags compares less often whatever it sees, and requests digests once a second', t => {
+  let isLagging = false
+  const a = bench(() => isLagging)
+  isLagging = true
+  const count = digestsWhileDiffering(a)
+  t.true(Math.abs(count - 10_000 / DIGEST_LAGGING_MS) <= 1, `${count} digests in 10 s`)
+  for (let n = 0; n < 5; n += 1) a.step({ type: 'ask', peers: ['b'] })
+  t.is(a.sent.length, 1)
+})
 
 test('after news one peer is asked sooner, whom it may not have reached', t => {
   const a = bench()

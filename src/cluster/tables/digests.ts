@@ -1,11 +1,13 @@
 // With whom to compare digests and when: with one peer a second, sooner after news and while
 // differences are found, and at once with those who have just come. But not sooner while much news is under way:
-// then all differ, and to find out where costs more than the news itself.
+// then all differ, and to find out where costs more than the news itself. Nor while the differences bring no rows, and a
+// node that lags compares less often.
 import { pick, type Random32 } from '../../base/prng.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import type { Gossiper } from './gossip.ts'
 import type { Root } from './item-codec.ts'
 import type { Parts } from './parts.ts'
+import type { PressureLevel } from './pressure.ts'
 
 export const DIGEST_MS = 1_000
 /** From then on, a digest may go with other messages: a little less than three rounds of keepalives. */
@@ -17,9 +19,10 @@ export const HOT_ROUNDS = 5
 const DIGEST_HOT_MS = 200
 /** Peers that are asked in each of them. */
 export const HOT_PEERS = 2
-/** After so many rows of news at once, no round comes early for so long. */
-export const FLOOD_ROWS = 32
-export const FLOOD_MS = 1_000
+/** After so many quick rounds that brought no row, a difference causes no more of them. */
+export const FRUITLESS_ROUNDS_MAX = 2 * HOT_ROUNDS
+/** Between the rounds of a node that lags. */
+export const DIGEST_LAGGING_MS = 2_000
 /** How many of those who have just come are asked at once. */
 const GREETED = 3
 /** A peer that is sending many rows is waited for so long, before another may. */
@@ -44,7 +47,10 @@ export class Digests {
   /** rounds that follow each other quickly */
   #hotRounds = 0
   #lastMs = Infinity
-  #floodUntilMs = -Infinity
+  /** Quick rounds since a repair last brought a row, less the later rounds in which no difference was seen. */
+  #fruitlessRounds = 0
+  #hasSeenDifference = false
+  #requestedMs = -Infinity
   #bulkFrom = ''
   #bulkUntilMs = -1
 
@@ -75,7 +81,7 @@ export class Digests {
   }
 
   isNear(nowMs: number): boolean {
-    return nowMs - this.#lastMs >= DIGEST_EARLY_MS
+    return nowMs - this.#lastMs >= DIGEST_EARLY_MS && this.#parts.pressure.levelAt(nowMs) !== 'lagging'
   }
 
   advance(): void {
@@ -86,22 +92,30 @@ export class Digests {
   tick(): void {
     const { nowMs, random, timers } = this.#parts
     this.#lastMs = nowMs
-    const isHot = this.#hotRounds > 0 && !this.#isFlooded
+    const isHot = this.#hotRounds > 0 && this.#level === 'calm'
     for (const peer of this.#gossiper.choose(isHot ? HOT_PEERS : 1, null)) this.begin(peer)
-    if (isHot) this.#hotRounds -= 1
-    timers.soon('digest', nowMs + about(isHot ? DIGEST_HOT_MS : DIGEST_MS, random))
+    if (isHot) {
+      this.#hotRounds -= 1
+      this.#fruitlessRounds += 1
+    } else if (!this.#hasSeenDifference) this.#fruitlessRounds = Math.max(0, this.#fruitlessRounds - 1)
+    this.#hasSeenDifference = false
+    const intervalMs = this.#level === 'lagging' ? DIGEST_LAGGING_MS : DIGEST_MS
+    timers.soon('digest', nowMs + about(isHot ? DIGEST_HOT_MS : intervalMs, random))
   }
 
-  /** So many rows are under way together, from here or from others. */
-  noteNews(rows: number): void {
-    if (rows >= FLOOD_ROWS) this.#floodUntilMs = this.#parts.nowMs + FLOOD_MS
+  /** Asks peers for their digests. The caller repeats that until they match, so a node that lags may skip some. */
+  request(peers: readonly string[]): void {
+    const { nowMs } = this.#parts
+    if (this.#level === 'lagging' && nowMs < this.#requestedMs + DIGEST_MS) return
+    this.#requestedMs = nowMs
+    for (const peer of peers) this.#antiEntropy.hail(nowMs, peer)
   }
 
   /** There was news of others. */
   newsCame(rows: number): void {
-    const { nowMs, random, timers } = this.#parts
-    this.noteNews(rows)
-    if (!this.#isFlooded) timers.soon('digest', nowMs + about(DIGEST_NEWS_MS, random))
+    const { nowMs, pressure, random, timers } = this.#parts
+    pressure.note(nowMs, rows)
+    if (this.#level === 'calm') timers.soon('digest', nowMs + about(DIGEST_NEWS_MS, random))
   }
 
   /** New peers are asked at once: a few of many, so that one who comes is not asked by all. */
@@ -126,7 +140,7 @@ export class Digests {
     const { nowMs, replica } = this.#parts
     const isEqual = this.#antiEntropy.isEqual(roots)
     this.#equal.set(peer, isEqual)
-    if (!isEqual) this.hurry()
+    if (!isEqual) this.suspect()
     if (!isComplete) return void this.#equalMs.set(peer, null)
     const times = this.#equalMs.get(peer) ?? new Map<string, number>()
     for (const root of roots.filter(({ table }) => replica.table(table) !== undefined)) {
@@ -142,10 +156,18 @@ export class Digests {
     if (peer === this.#bulkFrom) this.#bulkUntilMs = nowMs + BULK_SILENCE_MS
   }
 
-  /** Somebody differs, or may: the next rounds follow each other quickly. */
+  /** Rows are probably missing here: the next rounds follow each other quickly. */
   hurry(): void {
-    this.#hotRounds = HOT_ROUNDS
-    if (!this.#isFlooded) this.#parts.timers.soon('digest', this.#parts.nowMs + DIGEST_HOT_MS)
+    this.#fruitlessRounds = 0
+    this.suspect()
+  }
+
+  /** A peer differs. That may be its rows in transit, or a difference that no repair ends. */
+  suspect(): void {
+    this.#hasSeenDifference = true
+    this.#hotRounds = Math.min(HOT_ROUNDS, FRUITLESS_ROUNDS_MAX - this.#fruitlessRounds)
+    if (this.#hotRounds === 0 || this.#level !== 'calm') return
+    this.#parts.timers.soon('digest', this.#parts.nowMs + DIGEST_HOT_MS)
   }
 
   /** Whether this peer may send many rows: one at a time, or all would send the same. */
@@ -157,8 +179,8 @@ export class Digests {
     return true
   }
 
-  get #isFlooded(): boolean {
-    return this.#parts.nowMs < this.#floodUntilMs
+  get #level(): PressureLevel {
+    return this.#parts.pressure.levelAt(this.#parts.nowMs)
   }
 }
 

@@ -159,6 +159,8 @@ export type TablesOptions = Readonly<{
   restored?: Restored
   /** False while this node lacks rows that it once had, or has never had. Default: true. */
   isComplete?: (() => boolean) | undefined
+  /** See mesh/lag.ts. Default: never. */
+  isLagging?: (() => boolean) | undefined
   /**
    * A restart changes nothing for readers: the own rows are written again in the new boot, so their writers must delete
    * those that are outdated, and the rows of nodes that were present are shown from the start.

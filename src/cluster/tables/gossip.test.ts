@@ -5,13 +5,14 @@ import { Bodies, DATAGRAM_BODY_OCTETS } from './bodies.ts'
 import { Gossiper } from './gossip.ts'
 import { rowOf } from './pair.test-kit.ts'
 import { rowsIn } from './parts.test-kit.ts'
+import { FLOOD_ROWS, Pressure } from './pressure.ts'
 import { Timers } from './timers.ts'
 
 const row = (key = 'k', text = '', ms = 0) => rowOf('b', 't', key, text, ms)
 
-function setUp(peers: number) {
+function setUp(peers: number, pressure = new Pressure()) {
   const [sent, timers] = [[], new Timers()]
-  const gossiper = new Gossiper({ send: (_, to, body) => sent.push({ to, ...body }) }, timers, makeRandom(1))
+  const gossiper = new Gossiper({ send: (_, to, body) => sent.push({ to, ...body }) }, timers, makeRandom(1), pressure)
   gossiper.setPeers(0, Array.from({ length: peers }, (_, n) => `p${n}`))
   /** How many rows are sent at each time. */
   const drain = (except = null) => {
@@ -38,6 +39,28 @@ for (const [peers, own, relayed] of [[0, [0], [0]], [2, [2, 2, 2], [1, 2, 2]], [
     }
   })
 }
+
+const UNDER_PRESSURE = [['flooded', 8, 8 + 9, 0], ['lagging', 8, 8, 0], ['flooded', 50, 12 + 12, 7], ['lagging', 50, 12, 7]]
+for (const [level, peers, own, relayed] of UNDER_PRESSURE) {
+  test(`a ${level} node with ${peers} peers sends an own row ${own} times, and a relayed one ${relayed} times`, t => {
+    const copies = [true, false].map(isOwn => {
+      const pressure = new Pressure(() => level === 'lagging')
+      pressure.note(0, FLOOD_ROWS)
+      const { drain, gossiper } = setUp(peers, pressure)
+      gossiper.put(row(), 0, isOwn)
+      return Object.values(drain()).reduce((sum, count) => sum + count)
+    })
+    t.deepEqual(copies, [own, relayed])
+  })
+}
+
+test('rows that arrive one by one are a flood too, if they arrive quickly', t => {
+  for (const [gapMs, level] of [[5, 'flooded'], [50, 'calm']] as const) {
+    const pressure = new Pressure()
+    for (let n = 1; n <= 100; n += 1) pressure.note(n * gapMs, 1)
+    t.deepEqual([pressure.levelAt(100 * gapMs), pressure.levelAt(100 * gapMs + 1000)], [level, 'calm'])
+  }
+})
 
 test('a row does not return to its sender, and a large one is sent once', t => {
   const { drain, gossiper } = setUp(1)

@@ -1,10 +1,11 @@
 // Gossip of new rows: at once to some peers, who pass on at once what is new to them, and then again
 // every NEWS_TICK_MS to others, until it was told often enough. What is missed all the same, the
-// digests bring (anti-entropy.ts).
+// digests bring (anti-entropy.ts). Under pressure (pressure.ts) more is left to them.
 import { pick, type Random32 } from '../../base/prng.ts'
 import { Bodies, DATAGRAM_BODY_OCTETS, encodeRow } from './bodies.ts'
 import { ITEM_OCTETS_MAX } from './codec.ts'
 import type { Post } from './post.ts'
+import type { Pressure } from './pressure.ts'
 import { rowId } from './replica.ts'
 import { compareStamps, type Row } from './rows.ts'
 import type { Timers } from './timers.ts'
@@ -52,13 +53,15 @@ export class Gossiper {
   readonly #post: Post
   readonly #timers: Timers
   readonly #random: Random32
+  readonly #pressure: Pressure
   /** names of those who can be told */
   #peers: readonly string[] = []
 
-  constructor(post: Post, timers: Timers, random: Random32) {
+  constructor(post: Post, timers: Timers, random: Random32, pressure: Pressure) {
     this.#post = post
     this.#timers = timers
     this.#random = random
+    this.#pressure = pressure
   }
 
   get peers(): readonly string[] {
@@ -96,7 +99,9 @@ export class Gossiper {
     const own = this.own.some(true, FLUSH_ROWS_MAX)
     this.#tell(nowMs, own, true, Math.min(others, OWN_FANOUT), null)
     const relayed = this.relayed.some(true, FLUSH_ROWS_MAX - own.length)
-    this.#tell(nowMs, relayed, false, relayFanout(others), except)
+    // In a small cluster the writer has sent its rows to every node.
+    const isRelayed = others > OWN_FANOUT || this.#pressure.levelAt(nowMs) === 'calm'
+    this.#tell(nowMs, relayed, false, isRelayed ? relayFanout(others) : 0, except)
     const isBacklog = own.length + relayed.length >= FLUSH_ROWS_MAX
     if (this.#hasNews) {
       this.#timers.soon('news', nowMs + (isBacklog ? BACKLOG_TICK_MS : NEWS_TICK_MS))
@@ -105,10 +110,11 @@ export class Gossiper {
 
   tick(nowMs: number): void {
     if (this.#peers.length > 0) {
+      const level = this.#pressure.levelAt(nowMs)
       const own = this.own.some(false, AGAIN_ROWS_MAX)
-      this.#tell(nowMs, own, true, AGAIN_FANOUT, null)
+      this.#tell(nowMs, own, true, level === 'lagging' ? 0 : AGAIN_FANOUT, null)
       const relayed = this.relayed.some(false, AGAIN_ROWS_MAX - own.length)
-      this.#tell(nowMs, relayed, false, AGAIN_FANOUT, null)
+      this.#tell(nowMs, relayed, false, level === 'calm' ? AGAIN_FANOUT : 0, null)
     }
     this.flush(nowMs, null)
   }
@@ -130,9 +136,12 @@ export class Gossiper {
     return this.own.size + this.relayed.size > 0
   }
 
+  /** @param fanout 0 drops the pieces */
   #tell(nowMs: number, pieces: readonly Piece[], isOwn: boolean, fanout: number,
     except: string | null): void {
-    if (pieces.length === 0) return
+    const queue = isOwn ? this.own : this.relayed
+    if (fanout === 0) for (const { id } of pieces) queue.delete(id)
+    if (fanout === 0 || pieces.length === 0) return
     const isBurst = isOwn && fanout >= this.#peers.length && isBurstFor(this.#peers.length, pieces)
     const bodies = new Bodies(true, isBurst)
     for (const { row, octets } of pieces) bodies.add(row.table, octets)
@@ -141,7 +150,6 @@ export class Gossiper {
       for (const to of targets) this.#post.send(nowMs, to, isBurst ? { ...body, isReliable: true } : body)
     }
     const limit = tellLimit(this.#peers.length, isOwn)
-    const queue = isOwn ? this.own : this.relayed
     for (const piece of pieces) {
       // A stream loses nothing, and the only other one may be who told us: that is enough, then.
       const isEnough = isBurst || piece.octets.length > DATAGRAM_BODY_OCTETS / 2 || targets.length === 0

@@ -71,6 +71,13 @@ test('only new rows from a datagram are passed on, and gossip gets no reply', t 
   }
 })
 
+test('a row from a repair is not passed on', t => {
+  const a = acquainted()
+  a.pass(1000)
+  a.get(peer('b'), [spec('k')])
+  t.deepEqual([a.tables.latest(SPECS, 'k') === null, a.tables.sizes().relayedNews], [false, 0])
+})
+
 test('the next digest follows a repair after 200 ms, and gossip after 300', t => {
   for (const [row, isNews, ms] of [[spec('k'), false, 200], [spec('k'), true, 300], [epochRow('b', 100), false,
     1000]]) {

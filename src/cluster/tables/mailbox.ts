@@ -105,7 +105,7 @@ export class Mailbox {
     return window.accept(epoch, sequence) ? 'current' : 'replayed'
   }
 
-  /** News, and differences that are small, are passed on; a bulk is left to the digests. */
+  /** Only gossip is passed on. A row from a repair may be of any age, and most nodes have it. */
   #takeRows(from: string, header: Header, item: RowsItem, isSmall: boolean): void {
     const { counters, watermarks, nowMs } = this.#parts
     const owner = this.#membership.owner(from)
@@ -120,7 +120,7 @@ export class Mailbox {
       if (verdict === 'known') this.#gossiper.heard(aged.row)
       if (verdict !== 'accepted') continue
       accepted += 1
-      if (isSmall) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
+      if (isSmall && item.isNews) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
     }
     if (accepted === 0) return
     if (item.isNews) this.#digests.newsCame(accepted)
@@ -165,7 +165,7 @@ export class Mailbox {
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
     if (rest.length === 0) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.
-    if (rest.some(({ kind }) => kind === 'sums' || kind === 'list')) this.#digests.hurry()
+    if (rest.some(({ kind }) => kind === 'sums' || kind === 'list')) this.#digests.suspect()
     this.#antiEntropy.answer(this.#parts.nowMs, from, rest, (header.flags & WANTS_BULK) !== 0,
       () => this.#digests.mayBulk(from))
   }

@@ -39,7 +39,7 @@ export function partsOf(options: Partial<TablesOptions> = {}) {
   const intake = new Intake(parts, membership, own)
   const bulk = new Bulk(parts.replica, post, parts.timers, parts.ageMs)
   const antiEntropy = new AntiEntropy({ ...parts, post, bulk })
-  const gossiper = new Gossiper(post, parts.timers, parts.random)
+  const gossiper = new Gossiper(post, parts.timers, parts.random, parts.pressure)
   return {
     ...parts,
     antiEntropy,

@@ -6,6 +6,7 @@ import { Held } from './held.ts'
 import { HybridClock } from './hlc.ts'
 import { LogOrder } from './log-order.ts'
 import { PeerClocks } from './peer-clocks.ts'
+import { Pressure } from './pressure.ts'
 import { Replica } from './replica.ts'
 import { ReplicatedMark } from './replicated-mark.ts'
 import { isAgreed, type Row } from './rows.ts'
@@ -29,6 +30,7 @@ export class Parts {
   readonly timers = new Timers()
   readonly clock: HybridClock
   readonly peerClocks = new PeerClocks()
+  readonly pressure: Pressure
   readonly watermarks: Watermarks
   readonly stale: StaleRows
   readonly replicated: ReplicatedMark
@@ -54,6 +56,7 @@ export class Parts {
     this.wallMs = options.wallMs()
     const meta = options.restored?.meta
     this.#earlierRunMs = meta?.runMs ?? 0
+    this.pressure = new Pressure(options.isLagging)
     this.order = new LogOrder(options.order)
     this.replica = new Replica(options.node, options.tables, this.runMs, this.order)
     this.stale = new StaleRows(this.replica, this.counters)

@@ -149,6 +149,7 @@ export class World {
     node.tables = new Tables({
       name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables, isComplete: node.isComplete,
       random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows, order: this.order,
+      isLagging: () => node.lag?.isLagging(this.nowMs) === true,
       ...(meta === null ? {} : { restored: { meta, rows: [...rows.values()] } }),
     }, this.nowMs)
     this.step(node, { type: 'start' })

@@ -88,7 +88,7 @@ export class Tables {
       isSteady: to => parts.watermarks.isSteadyFor(this.#membership.owner(to)) && this.#isComplete,
       isComplete: () => this.#isComplete,
     }, counters)
-    this.#gossiper = new Gossiper(this.#post, timers, random)
+    this.#gossiper = new Gossiper(this.#post, timers, random, parts.pressure)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
     const antiEntropy = this.#antiEntropy = new AntiEntropy({
       replica, held, stale: parts.stale, counters, ageMs: parts.ageMs, post: this.#post, bulk: this.#bulk,
@@ -277,14 +277,12 @@ export class Tables {
     switch (event.type) {
       case 'start': return this.#start()
       case 'write':
-        this.#digests.noteNews(event.writes.length)
+        this.#parts.pressure.note(this.#parts.nowMs, event.writes.length)
         return this.#own.write(event.writes)
       case 'rows': return event.rows.forEach(aged => this.#intake.take(aged))
       case 'agreed': return this.#adopt(event.rows, event.isNews)
       case 'rewrite': return this.#own.rewriteAll()
-      case 'ask':
-        for (const name of event.peers) this.#antiEntropy.hail(this.#parts.nowMs, name)
-        return
+      case 'ask': return this.#digests.request(event.peers)
       case 'trust':
       case 'settle': return this.#keepStaleRows(event.type === 'trust')
       case 'message': return this.#mailbox.receive(event.from, event.octets)
@@ -309,7 +307,7 @@ export class Tables {
     const { horizonMs, replicated } = this.#parts
     for (const { row: { stamp } } of rows) if (stamp.ms <= horizonMs) replicated.raise(stamp.ms)
     if (!isNews) return
-    this.#digests.noteNews(accepted.length)
+    this.#parts.pressure.note(this.#parts.nowMs, accepted.length)
     for (const { row } of accepted) this.counters.newsDropped += this.#gossiper.put(row, 0, true)
     this.#gossiper.flush(this.#parts.nowMs, null)
   }
