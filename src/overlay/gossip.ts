@@ -26,6 +26,7 @@ import { TABLES_MESSAGE } from '../cluster/tables/codec.ts'
 import type {
   Change, Notice, Peer, Persist, Restored, TablesEffect, TablesEvent, TablesOptions, Write,
 } from '../cluster/tables/events.ts'
+import { Inbox } from '../cluster/tables/inbox.ts'
 import type { Row } from '../cluster/tables/rows.ts'
 import { Tables } from '../cluster/tables/tables.ts'
 import { reusedGcm } from '../kernel/aes-gcm.ts'
@@ -158,7 +159,9 @@ export class ClusterNode {
       failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
-    this.onMessage(TABLES_MESSAGE, (from, bytes) => this.#step({ type: 'message', from: from.name, octets: bytes }))
+    const inbox = new Inbox({ nowMs: () => clock.nowMs(), defer: setImmediate, handle: event => this.#step(event),
+      lag: this.mesh.lag, counters: this.tables.counters })
+    this.onMessage(TABLES_MESSAGE, (from, bytes) => inbox.push(from.name, bytes))
   }
 
   get epoch(): number {

@@ -24,6 +24,7 @@ import { ROUTINE_TURNS_PER_SECOND, UNBUDGETED_PATHS_MAX } from '../../../src/clu
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
 import { TOMBSTONES_MAX } from '../../../src/cluster/tables/expiry.ts'
+import { INBOX_BYTES_MAX } from '../../../src/cluster/tables/inbox.ts'
 import { TOMBSTONE_MS } from '../../../src/cluster/tables/tombstones.ts'
 import { STARTS_MAX } from '../../../src/cluster/tables/log-order.ts'
 import { FUTURE_MAX_MS } from '../../../src/cluster/tables/parts.ts'
@@ -101,6 +102,8 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'Logged and retried.'],
   ['`Retry-After` of the Kubernetes API', duration(RETRY_AFTER_MS_MAX), 'The agent retries after this time.'],
   ['Attempts for one page of a Kubernetes list', count(ATTEMPTS_MAX), 'The list starts again.'],
+  ['Table messages that wait for an [overloaded](../explanation/cluster.md#overload) daemon', bytes(INBOX_BYTES_MAX),
+    'Dropped, and their rows arrive later; counter `tables.inboxFull`.'],
   ['Revocations sent with the gossip keys', `the latest ${count(REVOCATIONS_SENT_MAX)}`, 'The others arrive by gossip.'],
   ['Revoked nodes', `${count(REVOCATIONS_MAX)}: for ${duration(REVOCATION_MS)} after \`leave\`, and `
     + `${duration(REMOVAL_MS)} after \`node rm\`; former managers, for the life of the CA`,

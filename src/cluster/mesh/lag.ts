@@ -22,7 +22,7 @@ export class Lag {
     const gapMs = Math.max(0, nowMs - this.#lateMs)
     // A single delay counts only for its own length.
     this.#totalMs += gapMs < RECOVERY_MS ? gapMs : Math.min(gapMs, delayMs)
-    this.#lateMs = nowMs
+    this.#lateMs = Math.max(this.#lateMs, nowMs)
   }
 
   isLagging(nowMs: number): boolean {

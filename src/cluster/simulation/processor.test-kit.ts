@@ -57,6 +57,11 @@ export class MainThread {
     this.#processor = processor
   }
 
+  /** The time as the running job sees it, after the work that it has done so far. */
+  nowMs(): number {
+    return this.#processor.time.nowMs() + this.#owedMs * this.#slowdown
+  }
+
   /** Delays the next job. */
   charge(ms: number): void {
     this.usedMs += ms
@@ -85,6 +90,10 @@ export class MainThread {
     this.#wake()
   }
 
+  get #slowdown(): number {
+    return Math.max(1, this.#processor.busy.size / this.#processor.cores)
+  }
+
   #wake(): void {
     const { busy, time } = this.#processor
     if (busy.has(this)) return
@@ -93,7 +102,7 @@ export class MainThread {
   }
 
   #work(): void {
-    const { busy, cores, time } = this.#processor
+    const { busy, time } = this.#processor
     while (this.#owedMs === 0) {
       if (this.#turn.length === 0)
         this.#turn = [...this.#timers.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
@@ -101,7 +110,7 @@ export class MainThread {
       if (job === undefined) return void busy.delete(this)
       job()
     }
-    time.after(this.#owedMs * Math.max(1, busy.size / cores), () => this.#work())
+    time.after(this.#owedMs * this.#slowdown, () => this.#work())
     this.#owedMs = 0
   }
 }

@@ -26,6 +26,8 @@ export const WANTS_BULK = 0x02
 export const INCOMPLETE = 0x04
 /** The sender's digests carry the times of watermarks.ts. Releases up to 0.3.0 neither set nor read it. */
 export const HAS_WATERMARKS = 0x10
+/** The sender lags: see mesh/lag.ts. Releases up to 0.4.0 neither set nor read it. */
+export const LAGGING = 0x20
 
 export type Header = Readonly<{
   flags: number

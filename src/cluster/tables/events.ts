@@ -49,8 +49,8 @@ export type TablesEvent =
   | Readonly<{ type: 'ask'; peers: readonly string[] }>
   /** No peer will confirm the stale rows. Both keep those that are not void; `trust` also overrules all other copies. */
   | Readonly<{ type: 'trust' | 'settle' }>
-  /** `from` is null when it came over a stream from where several members may be. */
-  | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array }>
+  /** `from` is null when it came over a stream from where several members may be. `waitedMs`: in the inbox. */
+  | Readonly<{ type: 'message'; from: string | null; octets: Uint8Array; waitedMs?: number }>
   /** Everybody but this node; who is missing here is taken for failed. */
   | Readonly<{ type: 'peers'; peers: readonly Peer[] }>
   | Readonly<{ type: 'tick' }>

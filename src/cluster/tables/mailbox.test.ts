@@ -1,9 +1,11 @@
 // What the header and the digests of a message cause.
 import test from 'ava'
+import { Bodies, encodeRow } from './bodies.ts'
 import { decodeMessage, encodeMessage, HAS_WATERMARKS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import { makeCounters } from './counters.ts'
 import { hashText } from './hash.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
+import { OUTDATED_MS } from './mailbox.ts'
 import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { Post } from './post.ts'
 import { NO_OCTETS } from './rows.ts'
@@ -69,6 +71,33 @@ test('only new rows from a datagram are passed on, and gossip gets no reply', t 
     a.get(peer('b'), [row], 0, true)
     t.deepEqual(a.sent.map(({ to }) => to), receivers)
   }
+})
+
+test('of a message that has waited long, the rows are taken and the digest is ignored', t => {
+  const a = acquainted()
+  const bodies = new Bodies(true)
+  bodies.add(SPECS, encodeRow(spec('k'), 0))
+  bodies.addItem(encodeRoots([{ table: SPECS, high: 1, low: 1, count: 1 }]))
+  for (const [waitedMs, responses] of [[OUTDATED_MS + 1, 0], [OUTDATED_MS, 1]]) {
+    a.said()
+    a.step({ type: 'message', from: 'b', octets: a.wrap(peer('b'), bodies.done()[0].octets), waitedMs })
+    t.not(a.tables.latest(SPECS, 'k'), null)
+    t.is(a.said().filter(({ kind }) => kind === 'list').length, responses)
+  }
+})
+
+test('a peer knows that a node lags, until its messages have not shown that for 30 s', t => {
+  let isLagging = true
+  const [a, b] = [acquainted(), new Bench('b', { isLagging: () => isLagging })]
+  b.peers(peer('a'))
+  const laggingAfter = (ms: number): string[] => {
+    for (const one of [a, b]) one.pass(ms)
+    for (const { octets } of b.sent.splice(0).slice(-1)) a.step({ type: 'message', from: 'b', octets })
+    return a.tables.laggingPeers()
+  }
+  t.deepEqual(laggingAfter(3000), ['b'])
+  isLagging = false
+  t.deepEqual([laggingAfter(29_000), laggingAfter(2000)], [['b'], []])
 })
 
 test('a row from a repair is not passed on', t => {

@@ -3,7 +3,7 @@
 import { forgetOldest } from '../../base/lru.ts'
 import { ReplayWindow } from '../mesh/replay-window.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
-import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, WANTS_BULK } from './codec.ts'
+import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, LAGGING, WANTS_BULK } from './codec.ts'
 import type { Digests } from './digests.ts'
 import { EPOCHS_TABLE } from './epochs.ts'
 import type { Gossiper } from './gossip.ts'
@@ -26,6 +26,11 @@ const OVERTAKEN_MAX = 60_000
 /** A replicated mark that has moved is saved after this, unless a change saves it sooner. */
 const MARK_SAVE_MS = 5000
 
+/** A message that has waited longer no longer shows the sender's tables or clock, so only its rows count. */
+export const OUTDATED_MS = 1000
+/** A peer counts as lagging until its messages have not reported that for so long. */
+const PEER_LAG_MS = 30_000
+
 /** Of the boot that the membership knows, of a later one, or to be dropped. */
 type Standing = 'current' | 'early' | 'replayed'
 
@@ -37,6 +42,8 @@ export class Mailbox {
   readonly #digests: Digests
   readonly #antiEntropy: AntiEntropy
   readonly #windows = new Map<string, { small: ReplayWindow; large?: ReplayWindow }>()
+  /** By peer: when it last reported that it lags. */
+  readonly #laggedMs = new Map<string, number>()
   readonly #self: number
 
   constructor(parts: Parts, membership: Membership, intake: Intake, gossiper: Gossiper,
@@ -50,8 +57,12 @@ export class Mailbox {
     this.#self = hashText(parts.options.name)
   }
 
+  get laggingPeers(): string[] {
+    return [...this.#laggedMs.keys()]
+  }
+
   /** @param sender null when only the message itself can tell: it came over a stream */
-  receive(sender: string | null, octets: Uint8Array): void {
+  receive(sender: string | null, octets: Uint8Array, waitedMs = 0): void {
     const { counters, watermarks, nowMs, peerClocks } = this.#parts
     counters.messagesIn += 1
     counters.octetsIn += octets.length
@@ -73,16 +84,26 @@ export class Mailbox {
       counters.replayed += 1
       return
     }
+    const isCurrent = standing === 'current' && waitedMs <= OUTDATED_MS
     if (standing === 'current') {
-      peerClocks.heard(nowMs, from, header.wallMs)
+      this.#noteLag(from, header)
+      if (isCurrent) peerClocks.heard(nowMs, from, header.wallMs)
       watermarks.noteHeader(header)
     }
     for (const item of items) {
       if (item.kind === 'rows') this.#takeRows(from, header, item, isSmall)
     }
-    if (standing === 'current') this.#answer(from, header, items)
-    if (standing === 'current' && items.length === 0) this.#digests.begin(from)
+    if (isCurrent) this.#answer(from, header, items)
+    if (isCurrent && items.length === 0) this.#digests.begin(from)
     this.#gossiper.flush(nowMs, from)
+  }
+
+  #noteLag(from: string, { flags }: Header): void {
+    const { nowMs } = this.#parts
+    if ((flags & LAGGING) !== 0) {
+      if (!this.#laggedMs.has(from)) forgetOldest(this.#laggedMs, WINDOWS_MAX)
+      this.#laggedMs.set(from, nowMs)
+    } else if (nowMs - (this.#laggedMs.get(from) ?? nowMs) > PEER_LAG_MS) this.#laggedMs.delete(from)
   }
 
   /**

@@ -1,7 +1,7 @@
 // Sends messages: puts the header before a body, and knows who can be sent anything.
 import { forgetOldest } from '../../base/lru.ts'
 import type { Body } from './bodies.ts'
-import { encodeMessage, HAS_WATERMARKS, HEADER_OCTETS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
+import { encodeMessage, HAS_WATERMARKS, HEADER_OCTETS, INCOMPLETE, LAGGING, STEADY, WANTS_BULK } from './codec.ts'
 import type { TablesCounters } from './counters.ts'
 import type { TablesEffect } from './events.ts'
 import { hashText } from './hash.ts'
@@ -15,6 +15,7 @@ type Sender = Readonly<{
   wallMs: () => number
   isSteady: (to: string) => boolean
   isComplete: () => boolean
+  isLagging?: (() => boolean) | undefined
 }>
 
 export class Post {
@@ -34,7 +35,7 @@ export class Post {
   send(nowMs: number, to: string, body: Body, wantsBulk = false): void {
     const header = {
       flags: (this.#sender.isSteady(to) ? STEADY : 0) | (wantsBulk ? WANTS_BULK : 0)
-        | (this.#sender.isComplete() ? 0 : INCOMPLETE) | HAS_WATERMARKS,
+        | (this.#sender.isComplete() ? 0 : INCOMPLETE) | HAS_WATERMARKS | (this.#sender.isLagging?.() ? LAGGING : 0),
       from: this.#from,
       to: hashText(to),
       epoch: this.#sender.epoch(),

@@ -10,6 +10,7 @@ import { TABLES_MESSAGE } from './codec.ts'
 import type { Change, Peer, Persist, ReplicaMeta, StoredRow, TableSpec, TablesEffect, TablesEvent }
   from './events.ts'
 import type { TablesOptions } from './events.ts'
+import { Inbox } from './inbox.ts'
 import { rowId } from './replica.ts'
 import type { Row } from './rows.ts'
 import { Tables } from './tables.ts'
@@ -91,6 +92,7 @@ export class World {
   readonly #time: FakeClock
   readonly #cuts = new Set<number>()
   readonly #tables: readonly TableSpec[]
+  readonly #inboxes = new WeakMap<Tables, Inbox>()
 
   order: TablesOptions['order']
 
@@ -229,14 +231,28 @@ export class World {
   #deliver(from: SimNode, to: SimNode, octets: Uint8Array, isReliable: boolean): void {
     if (to.tables === null || this.#isCut(from, to)) return
     const run = (): void => {
-      to.thread?.charge(COST_MS.kilobyte * octets.length / 1000 + (isReliable ? COST_MS.stream : 0))
-      if (octets[0] === TABLES_MESSAGE) this.step(to, { type: 'message', from: from.name, octets })
+      if (isReliable) to.thread?.charge(COST_MS.stream)
+      if (octets[0] === TABLES_MESSAGE) this.#receive(to, from.name, octets)
       else this.onWord(to, from, octets)
     }
     if (to.isPaused) {
       if (to.inbox.length < INBOX_MAX) to.inbox.push(run)
     } else if (to.thread !== null) to.thread[isReliable ? 'run' : 'receive'](run)
     else run()
+  }
+
+  /** Where work takes time, messages pass an inbox, as in the daemon. */
+  #receive(node: SimNode, from: string, octets: Uint8Array): void {
+    const { lag, tables, thread } = node
+    if (thread === null || lag === undefined || tables === null) return this.step(node, { type: 'message', from, octets })
+    const handle = (event: TablesEvent): void => {
+      if (event.type === 'message') thread.charge(COST_MS.kilobyte * event.octets.length / 1000)
+      if (node.tables === tables) this.step(node, event)
+    }
+    const inbox = this.#inboxes.get(tables)
+      ?? new Inbox({ nowMs: () => thread.nowMs(), defer: run => thread.run(run), handle, lag, counters: tables.counters })
+    this.#inboxes.set(tables, inbox)
+    inbox.push(from, octets)
   }
 
   #obey(node: SimNode, effects: readonly TablesEffect[]): void {

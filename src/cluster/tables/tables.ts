@@ -86,7 +86,7 @@ export class Tables {
     this.#post = new Post({
       name: options.name, epoch: () => parts.epoch, wallMs: options.wallMs,
       isSteady: to => parts.watermarks.isSteadyFor(this.#membership.owner(to)) && this.#isComplete,
-      isComplete: () => this.#isComplete,
+      isComplete: () => this.#isComplete, isLagging: options.isLagging,
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random, parts.pressure)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
@@ -229,6 +229,11 @@ export class Tables {
     }))
   }
 
+  /** The names of the peers whose latest messages have shown that they lag. */
+  laggingPeers(): string[] {
+    return this.#mailbox.laggingPeers
+  }
+
   /** The nodes that are waited for, by id: for how much longer, and whether they have not announced it. */
   restarts(nowMs: number): Map<string, Readonly<{ leftMs: number; isAssumed: boolean }>> {
     return new Map(Array.from(this.#membership.restarts.awaited, ({ node, restart }) =>
@@ -285,7 +290,7 @@ export class Tables {
       case 'ask': return this.#digests.request(event.peers)
       case 'trust':
       case 'settle': return this.#keepStaleRows(event.type === 'trust')
-      case 'message': return this.#mailbox.receive(event.from, event.octets)
+      case 'message': return this.#mailbox.receive(event.from, event.octets, event.waitedMs)
       case 'peers': return this.#setPeers(event.peers)
       case 'awake': return this.#digests.advance()
       case 'tick': return

@@ -37,6 +37,8 @@ export const TABLES_TEXTS: CounterTexts<keyof TablesCounters> = {
   throttled: 'Anti-entropy responses deferred by a rate or size limit.',
   bulkRefused: 'Bulk row transfers that could not start yet.',
   crowded: 'Anti-entropy row lists truncated at their size limit.',
+  inboxFull: ['Table messages dropped because too many were waiting; anti-entropy delivers their rows later.',
+    'Give the daemon more CPU time.'],
   tombstonesPurged: 'Tombstones removed by age.',
   tombstonesCut: 'Tombstones removed early at the tombstone limit.',
   staleDropped: 'Rows dropped because they are void, or came from a backup and were deleted since.',

@@ -95,7 +95,7 @@ export const DOCTOR_CHECKS = [
       + 'state.' },
   { id: 'tables', severity: 'error', scope: 'node', title: 'cluster state is consistent across nodes',
     description: 'Reports pairs of nodes whose replicated tables do not converge, and a node that waits for them after '
-      + 'cluster.db was lost or restored.' },
+      + 'cluster.db was lost or restored; warns of a daemon that is overloaded.' },
   { id: 'generation', label: 'workers', severity: 'error', scope: 'node',
     title: 'packet workers have current forwarding tables',
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },

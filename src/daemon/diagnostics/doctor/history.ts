@@ -22,6 +22,8 @@ export type Sample = Readonly<{
   strayed: number
   /** The CPU time of each packet worker, by thread. */
   workersMs: ReadonlyMap<string, number>
+  /** For how long the daemon has lagged: see cluster/mesh/lag.ts. */
+  laggedMs: number
 }>
 
 /** What has happened since a sample. */
@@ -83,6 +85,11 @@ export class History {
     return before === undefined ? null : growthOf(before, now)
   }
 
+  /** See lagShareOf(). */
+  lagShare(): number {
+    return lagShareOf(this.#samples)
+  }
+
   /** The peers whose tables have differed from this node's for at least `forMs`. */
   apartFor(forMs: number): string[] {
     this.#note()
@@ -101,6 +108,7 @@ export class History {
       atMs: this.#parts.clock.nowMs(), counters: datapath.counts(),
       drops: { ...datapath.drops(), tap_queue_full: queueDrops.total },
       strayed: strayedOf(readOrEmpty('/proc/net/netstat')), workersMs: workersOf('/proc/self/task', this.#helpers),
+      laggedMs: this.#parts.state.link?.lag.totalMs ?? 0,
     }
   }
 }
@@ -114,6 +122,14 @@ export function growthOf(before: Sample, now: Sample): Growth {
     seconds: Math.round(passedMs / 1000), drops: since(({ drops }) => drops),
     counter: since(({ counters }) => counters), strayed: now.strayed - before.strayed, load: Math.max(0, ...loads),
   }
+}
+
+/** The share of the time in which the daemon lagged, in the interval with the least lag. So a single pause does not count. */
+export function lagShareOf(samples: readonly Pick<Sample, 'atMs' | 'laggedMs'>[]): number {
+  if (samples.length < SAMPLES_MAX) return 0
+  const shares = samples.slice(1).map(({ atMs, laggedMs }, n) =>
+    (laggedMs - samples[n]!.laggedMs) / Math.max(LOOK_MS, atMs - samples[n]!.atMs))
+  return Math.max(0, Math.min(1, ...shares))
 }
 
 /** @param netstat the content of /proc/net/netstat: a line of names, then a line of numbers */

@@ -397,6 +397,10 @@ export class ClusterLife implements ClusterLink {
     return this.node.mesh.lag.stateAt(this.#host.clock.nowMs())
   }
 
+  get laggingPeers(): string[] {
+    return this.node.tables.laggingPeers()
+  }
+
   callAll(): void {
     this.node.callAll()
   }

@@ -47,6 +47,8 @@ export interface ClusterLink {
   /** The other nodes of the cluster that gossip knows, including those that are down. */
   readonly peerIds: readonly string[]
   readonly lag: LagState
+  /** The names of the other nodes that have recently reported lag. */
+  readonly laggingPeers: readonly string[]
   /** The packet path was given all that the rows say. */
   readonly isFollowed: boolean
   /** Rows of tasks of services that this node wrote before it was stopped, by task id. */

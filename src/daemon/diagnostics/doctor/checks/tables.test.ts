@@ -1,14 +1,15 @@
 // Why the tables of two nodes differ.
 import test from 'ava'
 import { replicaIn } from '../../../store/replica/replica.test-kit.ts'
+import { lagShareOf } from '../history.ts'
 import { tables } from './tables.ts'
 
-async function fixFor(clockAheadMs: number | null): Promise<string> {
+async function fixFor(clockAheadMs: number | null, lagShare = 0, laggingPeers: string[] = []): Promise<string> {
   const parts = {
     cluster: { peers: () => [{ name: 'b', clockAheadMs }] },
     config: { node: { name: 'a' }, mesh: { port: 7946 }, paths: {} },
-    history: { apartFor: () => ['b'] },
-    state: { link: { replica: replicaIn() } },
+    history: { apartFor: () => ['b'], lagShare: () => lagShare },
+    state: { link: { replica: replicaIn(), laggingPeers } },
   }
   return JSON.stringify(await tables.run(parts as never, new AbortController().signal))
 }
@@ -16,4 +17,19 @@ async function fixFor(clockAheadMs: number | null): Promise<string> {
 test('a clock that is far off is named instead of the firewall', async t => {
   for (const aheadMs of [86_400_000, -86_400_000]) t.regex(await fixFor(aheadMs), /synchronize the clocks/)
   for (const aheadMs of [null, 20_000]) t.regex(await fixFor(aheadMs), /allow TCP port 7946/)
+})
+
+test('an overloaded node is named instead of the firewall, at both ends', async t => {
+  for (const findings of [await fixFor(0, 0.8), await fixFor(0, 0, ['b'])]) {
+    t.regex(findings, /one of these nodes is overloaded/)
+    t.notRegex(findings, /allow TCP/)
+  }
+  t.regex(await fixFor(0, 0.8), /the daemon is overloaded: its work was late 80% of the time/)
+  t.notRegex(await fixFor(0, 0.1, ['c']), /the daemon is overloaded/)
+  t.regex(await fixFor(0, 0, ['c']), /allow TCP/)
+})
+
+test('neither a single pause nor the start of a daemon counts as overload', t => {
+  const shareOf = (...laggedMs: number[]) => lagShareOf(laggedMs.map((ms, n) => ({ atMs: 5000 * n, laggedMs: ms })))
+  t.deepEqual([shareOf(0, 4000, 7000), shareOf(0, 60_000, 60_000), shareOf(0, 5000)], [0.6, 0, 0])
 })

@@ -1,11 +1,15 @@
-// Nodes whose tables have differed for a long time. Small changes travel by UDP, and missed ones by TCP.
+// Nodes whose tables have differed for a long time, and a daemon that is too busy to keep up with them.
+// Small changes travel by UDP, and missed ones by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { WAITS_FOR } from '../../../store/replica/state.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
 
 const NAME = 'tables'
 /** While many objects are being created, tables differ briefly all the time. */
 const APART_MS = 30_000
+/** A daemon that lags for this share of the time is overloaded. */
+const OVERLOADED_SHARE = 0.3
+const MORE_CPU = 'give the host more CPU time, or reduce its load; `top` shows what uses it, and steal time under "st"'
 
 export const tables: Check = {
   ...described(NAME),
@@ -23,7 +27,12 @@ export const tables: Check = {
       }])
     }
     const self = config.node.name
-    return findingsOf(NAME, parts, history.apartFor(APART_MS).map(peer => {
+    const lagShare = history.lagShare()
+    const { laggingPeers } = state.link
+    const overload: Problem[] = lagShare < OVERLOADED_SHARE ? [] : [{ severity: 'warning', mend: MORE_CPU,
+      text: `the daemon is overloaded: its work was late ${Math.round(100 * lagShare)}% of the time, `
+        + 'so changes and new tasks are delayed' }]
+    const differences = history.apartFor(APART_MS).map((peer): Problem => {
       // Both ends produce the same finding, so that it is reported once.
       const pair = [self, peer].sort()
       const differs = `cluster state has differed for more than ${APART_MS / 1000} s`
@@ -32,8 +41,12 @@ export const tables: Check = {
           text: `${differs}: the clocks of these nodes differ, and updates from the future are held back`,
           mend: 'synchronize the clocks, for example with NTP; the state then recovers by itself' }
       }
+      if (lagShare > 0 || laggingPeers.includes(peer)) {
+        return { node: pair.join(', '), text: `${differs}: one of these nodes is overloaded`, mend: MORE_CPU }
+      }
       return { node: pair.join(', '), text: `${differs}: one of these nodes is missing updates`,
         mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
-    }))
+    })
+    return findingsOf(NAME, parts, [...overload, ...differences])
   },
 }
