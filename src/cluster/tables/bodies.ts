@@ -5,8 +5,8 @@ import { OctetWriter } from './octets.ts'
 import { writeRow } from './row-codec.ts'
 import type { Row } from './rows.ts'
 
-/** What stands behind the header of a message. */
-export type Body = Readonly<{ octets: Uint8Array; isReliable: boolean }>
+/** What stands behind the header of a message. `isForAll`: see FOR_ALL. */
+export type Body = Readonly<{ octets: Uint8Array; isReliable: boolean; isForAll?: true }>
 
 export const DATAGRAM_BODY_OCTETS = DATAGRAM_OCTETS_MAX - HEADER_OCTETS
 /** Around the rows of one table: kind, length of the name, end. */

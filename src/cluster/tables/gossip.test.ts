@@ -40,7 +40,7 @@ for (const [peers, own, relayed] of [[0, [0], [0]], [2, [2, 2, 2], [1, 2, 2]], [
   })
 }
 
-const UNDER_PRESSURE = [['flooded', 8, 8 + 9, 0], ['lagging', 8, 8, 0], ['flooded', 50, 12 + 12, 7], ['lagging', 50, 12, 7]]
+const UNDER_PRESSURE = [['flooded', 8, 8 + 9, 0], ['lagging', 8, 8, 0], ['flooded', 64, 64, 7], ['lagging', 65, 12, 7]]
 for (const [level, peers, own, relayed] of UNDER_PRESSURE) {
   test(`a ${level} node with ${peers} peers sends an own row ${own} times, and a relayed one ${relayed} times`, t => {
     const copies = [true, false].map(isOwn => {

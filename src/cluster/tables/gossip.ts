@@ -21,6 +21,8 @@ const FLUSH_ROWS_MAX = 512
 const AGAIN_ROWS_MAX = 256
 /** Own news goes at once to everybody when there are no more others than this, else to so many. */
 const OWN_FANOUT = 12
+/** Under pressure it goes to all of up to so many, which costs the cluster far less than their relays. */
+const PRESSED_FANOUT_MAX = 64
 /** Peers that are told again in one tick. */
 const AGAIN_FANOUT = 3
 /** Own news of more octets at once goes over streams, if all others get it and so many streams are enough. */
@@ -97,10 +99,12 @@ export class Gossiper {
     const others = this.#peers.length
     if (!this.#hasNews || others === 0) return
     const own = this.own.some(true, FLUSH_ROWS_MAX)
-    this.#tell(nowMs, own, true, Math.min(others, OWN_FANOUT), null)
+    const isCalm = this.#pressure.levelAt(nowMs) === 'calm'
+    const reachesAll = others <= (isCalm ? OWN_FANOUT : PRESSED_FANOUT_MAX)
+    this.#tell(nowMs, own, true, reachesAll ? others : OWN_FANOUT, null)
     const relayed = this.relayed.some(true, FLUSH_ROWS_MAX - own.length)
-    // In a small cluster the writer has sent its rows to every node.
-    const isRelayed = others > OWN_FANOUT || this.#pressure.levelAt(nowMs) === 'calm'
+    // In a small cluster a writer of any release has sent its rows to every node.
+    const isRelayed = isCalm || others > OWN_FANOUT
     this.#tell(nowMs, relayed, false, isRelayed ? relayFanout(others) : 0, except)
     const isBacklog = own.length + relayed.length >= FLUSH_ROWS_MAX
     if (this.#hasNews) {
@@ -146,8 +150,10 @@ export class Gossiper {
     const bodies = new Bodies(true, isBurst)
     for (const { row, octets } of pieces) bodies.add(row.table, octets)
     const targets = this.choose(fanout, except)
-    for (const body of bodies.done()) {
-      for (const to of targets) this.#post.send(nowMs, to, isBurst ? { ...body, isReliable: true } : body)
+    const isForAll = isOwn && fanout >= this.#peers.length
+    for (const plain of bodies.done()) {
+      const body = { ...plain, ...isBurst && { isReliable: true }, ...isForAll && { isForAll } }
+      for (const to of targets) this.#post.send(nowMs, to, body)
     }
     const limit = tellLimit(this.#peers.length, isOwn)
     for (const piece of pieces) {

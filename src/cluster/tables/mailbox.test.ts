@@ -1,7 +1,7 @@
 // What the header and the digests of a message cause.
 import test from 'ava'
 import { Bodies, encodeRow } from './bodies.ts'
-import { decodeMessage, encodeMessage, HAS_WATERMARKS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
+import { decodeMessage, encodeMessage, FOR_ALL, HAS_WATERMARKS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import { makeCounters } from './counters.ts'
 import { hashText } from './hash.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
@@ -98,6 +98,21 @@ test('a peer knows that a node lags, until its messages have not shown that for 
   t.deepEqual(laggingAfter(3000), ['b'])
   isLagging = false
   t.deepEqual([laggingAfter(29_000), laggingAfter(2000)], [['b'], []])
+})
+
+test('a node that lags sends its rows to all of 20 peers, and passes on only rows whose writer has not done that', t => {
+  const a = new Bench('a', { isLagging: () => true })
+  a.peers(peer('b'), ...Array.from({ length: 19 }, (_, n) => peer(`p${n}`)))
+  a.sent = []
+  a.write(SPECS, 'own', 'x')
+  t.deepEqual(a.sent.map(({ octets }) => decodeMessage(octets).header.flags & FOR_ALL), Array(20).fill(FOR_ALL))
+  for (const [flags, relays] of [[FOR_ALL, 0], [0, 4]]) {
+    const bodies = new Bodies(true)
+    bodies.add(SPECS, encodeRow(spec(`k${flags}`), 0))
+    a.sent = []
+    receive(a, 'b', bodies.done()[0].octets, flags)
+    t.deepEqual(a.sent.map(({ octets }) => decodeMessage(octets).header.flags & FOR_ALL), Array(relays).fill(0))
+  }
 })
 
 test('a row from a repair is not passed on', t => {

@@ -3,7 +3,7 @@
 import { forgetOldest } from '../../base/lru.ts'
 import { ReplayWindow } from '../mesh/replay-window.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
-import { DATAGRAM_OCTETS_MAX, decodeMessage, type Header, INCOMPLETE, LAGGING, WANTS_BULK } from './codec.ts'
+import { DATAGRAM_OCTETS_MAX, decodeMessage, FOR_ALL, type Header, INCOMPLETE, LAGGING, WANTS_BULK } from './codec.ts'
 import type { Digests } from './digests.ts'
 import { EPOCHS_TABLE } from './epochs.ts'
 import type { Gossiper } from './gossip.ts'
@@ -128,20 +128,22 @@ export class Mailbox {
 
   /** Only gossip is passed on. A row from a repair may be of any age, and most nodes have it. */
   #takeRows(from: string, header: Header, item: RowsItem, isSmall: boolean): void {
-    const { counters, watermarks, nowMs } = this.#parts
+    const { counters, watermarks, nowMs, pressure } = this.#parts
     const owner = this.#membership.owner(from)
     const rows = item.rows.filter(({ row }) => !watermarks.refuses(row, owner, header))
     counters.staleRefused += item.rows.length - rows.length
     if (rows.length < item.rows.length && owner !== undefined && !watermarks.hasReport(owner)) {
       this.#antiEntropy.hail(nowMs, from)
     }
+    const isRedundant = (header.flags & FOR_ALL) !== 0 && pressure.levelAt(nowMs) !== 'calm'
+    const isRelayed = isSmall && item.isNews && !isRedundant
     let accepted = 0
     for (const aged of rows) {
       const verdict = this.#intake.take(aged)
       if (verdict === 'known') this.#gossiper.heard(aged.row)
       if (verdict !== 'accepted') continue
       accepted += 1
-      if (isSmall && item.isNews) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
+      if (isRelayed) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
     }
     if (accepted === 0) return
     if (item.isNews) this.#digests.newsCame(accepted)

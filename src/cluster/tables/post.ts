@@ -1,7 +1,7 @@
 // Sends messages: puts the header before a body, and knows who can be sent anything.
 import { forgetOldest } from '../../base/lru.ts'
 import type { Body } from './bodies.ts'
-import { encodeMessage, HAS_WATERMARKS, HEADER_OCTETS, INCOMPLETE, LAGGING, STEADY, WANTS_BULK } from './codec.ts'
+import { encodeMessage, FOR_ALL, HAS_WATERMARKS, HEADER_OCTETS, INCOMPLETE, LAGGING, STEADY, WANTS_BULK } from './codec.ts'
 import type { TablesCounters } from './counters.ts'
 import type { TablesEffect } from './events.ts'
 import { hashText } from './hash.ts'
@@ -34,7 +34,7 @@ export class Post {
 
   send(nowMs: number, to: string, body: Body, wantsBulk = false): void {
     const header = {
-      flags: (this.#sender.isSteady(to) ? STEADY : 0) | (wantsBulk ? WANTS_BULK : 0)
+      flags: (this.#sender.isSteady(to) ? STEADY : 0) | (wantsBulk ? WANTS_BULK : 0) | (body.isForAll ? FOR_ALL : 0)
         | (this.#sender.isComplete() ? 0 : INCOMPLETE) | HAS_WATERMARKS | (this.#sender.isLagging?.() ? LAGGING : 0),
       from: this.#from,
       to: hashText(to),
