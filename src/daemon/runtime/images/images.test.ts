@@ -6,10 +6,13 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { fullName } from '../../../cluster/secrets/registry-logins.ts'
+import { repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import type { TaskSpec } from '../tasks/views.ts'
 import { Images } from './images.ts'
 import { PodmanError } from './podman.ts'
+import type { Manifest } from './views.ts'
 
 const APP = 'registry.test/app:1'
 const [OLD, NEW] = ['a', 'b'].map(digit => digit.repeat(64)) as [string, string]
@@ -26,6 +29,7 @@ function setUp(t: ExecutionContext) {
     /** Any mount point will do. */
     folder: '/proc',
     commands: [] as string[],
+    isFull: false,
   }
   images.podman.run = async (words, { onLine } = {}) => {
     const [command, name] = [words[0] === 'image' ? words[1]! : words[0]!, words.at(-1)!]
@@ -33,6 +37,10 @@ function setUp(t: ExecutionContext) {
     const id = (command === 'pull' ? podman.registry : podman.local).get(name)
     await nextTurn()
     if (command === 'create' || command === 'mount') return podman.folder
+    if (command === 'tag' && !podman.isFull) {
+      podman.local.set(name, words.at(-2)!)
+      return ''
+    }
     if (id === undefined) throw new PodmanError(`Error: ${command} failed`, words)
     if (command === 'inspect') return JSON.stringify([{ Id: id, Config: { Cmd: ['app'] } }])
     podman.local.set(name, id)
@@ -44,7 +52,14 @@ function setUp(t: ExecutionContext) {
     images.withImage({ image: APP, command: [], env: [], labels: {}, ...fields } as TaskSpec,
       async ready => ready.unpacked!.id)
   const startTen = (fields?: Partial<TaskSpec>) => Promise.all(Array.from({ length: 10 }, () => start(fields)))
-  return { images, podman, start, startTen }
+  /** Moves a tag in the registry, and resolves it. @returns the image of a service */
+  const pushAndResolve = async (id: string, name = APP) => {
+    const [repository, digest] = [repositoryOf(fullName(name)), `sha256:${id}`]
+    podman.registry.set(fullName(name), id).set(`${repository}@${digest}`, id)
+    images.manifests.find = async () => ({ repository, descriptor: { digest } }) as Manifest
+    return { image: (await images.resolve(name)).reference, imageName: name }
+  }
+  return { images, podman, pushAndResolve, start, startTen }
 }
 
 test('tasks that start together pull and mount their image once', async t => {
@@ -117,4 +132,36 @@ test('no registry is asked for an ID, or for an image in localhost/ that did not
     podman.registry.set('localhost/served:1', id)
     t.is(await start(deployed(id, 'localhost/served:1')), id)
   }
+})
+
+test('an image gets the tag that this node has resolved to it, so the tag works without the registry', async t => {
+  const { images, podman, pushAndResolve, start, startTen } = setUp(t)
+  for (const id of [OLD, NEW, OLD]) {
+    const service = await pushAndResolve(id)
+    podman.registry.delete(APP)
+    podman.commands = []
+    await startTen(service)
+    t.is(await start(), id)
+    t.is(podman.commands.filter(command => command === 'tag').length, 1)
+    t.true(images.pulled.covers({ id, names: [APP] }), 'it can still be removed automatically')
+  }
+})
+
+test('a task moves no tag that has been resolved again or pulled since, or that is local', async t => {
+  const { images, podman, pushAndResolve, start } = setUp(t)
+  const outdated = await pushAndResolve(OLD)
+  await pushAndResolve(NEW)
+  await start(outdated)
+  await pushAndResolve(OLD)
+  await images.pull(APP)
+  await start(outdated)
+  images.localTags.add('localhost/app:1')
+  await start(await pushAndResolve(NEW, 'app:1'))
+  t.false(podman.commands.includes('tag'))
+})
+
+test('a task starts even if its image cannot be tagged', async t => {
+  const { podman, pushAndResolve, start } = setUp(t)
+  podman.isFull = true
+  t.is(await start(await pushAndResolve(NEW)), NEW)
 })

@@ -36,6 +36,8 @@ export const PULL_TRIES_MAX = 5
 const PULL_PAUSE_MS = 3000
 /** The services whose last pull is remembered. One that is forgotten has its tag pulled again. */
 const DEPLOYMENTS_MAX = 4096
+/** The resolved tags that wait for a task. One that is forgotten is not set. */
+const RESOLVED_TAGS_MAX = 4096
 
 /** How a service refers to an image. */
 export type PinnedImage = Readonly<{
@@ -89,6 +91,8 @@ export class Images {
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
   /** By service: the pull of its tag for its newest deployment, which gives the reference to run. */
   readonly #deployments = new Map<string, Readonly<{ deployment: string; reference: Promise<string> }>>()
+  /** By tag, with its registry: what resolve() has last found without a pull, until a task runs that image. */
+  readonly #resolved = new Map<string, Readonly<{ name: string; reference: string }>>()
   /** By the ID of a substitute image: when to try again to pull the real one. */
   readonly #retryAtMs = new Map<string, number>()
   /** The images of tasks that are about to start. */
@@ -166,6 +170,7 @@ export class Images {
     const { facts, folder } = result.value
     this.#awaited.push(facts.Id)
     try {
+      await this.#setResolvedTags(reference, facts.Id)
       return await change(inImage(spec, facts, folder))
     } finally {
       this.#awaited.splice(this.#awaited.indexOf(facts.Id), 1)
@@ -189,7 +194,14 @@ export class Images {
       const manifest = await this.manifests.find(name, auths)
       if (manifest === null) return this.#pullForDigest(name, auths)
       const digest = digestOf(name) || manifest.descriptor.digest
-      return { name, reference: `${manifest.repository}@${digest}`, fault: null, manifest }
+      const reference = `${manifest.repository}@${digest}`
+      if (digestOf(name) === '') {
+        const tag = manifest.repository + name.slice(name.lastIndexOf(':'))
+        this.#resolved.delete(tag)
+        this.#resolved.set(tag, { name, reference })
+        if (this.#resolved.size > RESOLVED_TAGS_MAX) this.#resolved.delete(this.#resolved.keys().next().value!)
+      }
+      return { name, reference, fault: null, manifest }
     })
   }
 
@@ -271,6 +283,7 @@ export class Images {
       log.info({ image: name }, 'image pulled')
       this.forgetTags()
       this.localTags.forget(name, source ?? name)
+      this.#resolved.delete(source ?? name)
       try {
         if (id !== undefined && source !== undefined) this.pulled.add(id, source, this.#clock.wallMs())
       } catch (error) {
@@ -353,6 +366,25 @@ export class Images {
       if (standsInFor(local, name)) this.#keepStandIn(local, name, error)
       else this.#parts.log.warn({ image: name, reason }, 'image pull failed; using the local image')
       return name
+    }
+  }
+
+  /**
+   * A pull by digest sets no tag. Without one, `run` and a deployment during an outage of the registry would find no
+   * image, or an older one.
+   */
+  async #setResolvedTags(reference: string, id: string): Promise<void> {
+    for (const [tag, resolved] of this.#resolved) {
+      if (resolved.reference !== reference) continue
+      this.#resolved.delete(tag)
+      if (this.localTags.has(resolved.name)) continue
+      try {
+        await this.podman.run(['tag', '--', id, tag])
+        this.forgetTags()
+        this.pulled.add(id, tag, this.#clock.wallMs())
+      } catch (error) {
+        this.#parts.log.warn({ err: error, image: tag }, 'failed to tag a pulled image')
+      }
     }
   }
 
