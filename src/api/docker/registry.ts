@@ -81,7 +81,10 @@ export function cliVersionOf({ request }: Context): number | undefined {
 type Deployment = Readonly<{
   /** Resolve a tag on behalf of the client. */
   needsDigest?: boolean
-  /** The service already has this tag. */
+  /**
+   * The service already has this tag. A digest then replaces any node's local image of that name, and one that is already
+   * recorded stays if the registry is down.
+   */
   isRepeated?: boolean
 }>
 
@@ -101,10 +104,11 @@ export async function serviceImage(context: Context, image: string,
     const { manifest: _, ...pinned } = await images.resolve(image)
     return { ...pinned, name }
   }
+  const orPulled = (pinned: PinnedImage): PinnedImage =>
+    digestOf(pinned.reference) === '' ? { ...pinned, name, pullsTag } : { ...pinned, name }
   if (images.isLocal(image)) {
     // The tag may have been pushed since it was loaded, so deploying it again does ask.
-    const pinned = isRepeated ? await resolve() : resolved ?? { reference: name, fault: null }
-    return digestOf(pinned.reference) === '' ? { ...pinned, name, pullsTag } : { ...pinned, name }
+    return orPulled(isRepeated ? await resolve() : resolved ?? { name, reference: name, fault: null })
   }
   if (resolved === undefined && await images.needsSearchLogin(image)) return resolve()
   if (digest !== '') {
@@ -112,6 +116,7 @@ export async function serviceImage(context: Context, image: string,
     return { name, reference: isResolved ? resolved.reference : `${repositoryOf(image)}@${digest}`, fault: null }
   }
   if (resolved !== undefined) return { ...resolved, name }
+  if (isRepeated) return orPulled(await resolve())
   return needsDigest || !pullsTag ? resolve() : { name, reference: name, fault: null, pullsTag }
 }
 

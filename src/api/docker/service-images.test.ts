@@ -128,6 +128,37 @@ test('a forced update asks the registry for the tag of a local image', async t =
   t.regex(stored().image, /@sha256:/)
 })
 
+for (const userAgent of ['dockerode', CLI]) {
+  test(`${userAgent}: a forced update records a digest, because the tag may be local on another node`, async t => {
+    const { create, registry, stored, update } = await lab(t, userAgent)
+    await create(specOf('web:1'))
+    await update(specOf('web:1', 0, 1))
+    t.regex(stored().image, /@sha256:/)
+    t.deepEqual(registry.pulls, [])
+  })
+}
+
+test('in an outage, a repeated tag keeps its digest; without one, the nodes try the registry themselves', async t => {
+  const { control, create, stored, update } = await lab(t)
+  await create(specOf(`web:1@${digest('a')}`))
+  control.images.resolve = async name => ({ name, reference: name, fault: 'connection refused' })
+  for (const forceUpdate of [0, 1]) {
+    t.regex((await update(specOf('web:1', 0, forceUpdate))).Warnings[0], /keeps its recorded digest/)
+    t.like(stored(), { image: `web@${digest('a')}`, pullsTag: undefined })
+  }
+  await update(specOf('web:2', 0, 1))
+  await update(specOf('web:2', 0, 2))
+  t.like(stored(), { image: 'web:2', pullsTag: true })
+})
+
+test('`docker service update --no-resolve-image --image` removes the digest', async t => {
+  const { create, registry, stored, update } = await lab(t, CLI)
+  await create(specOf(`web:1@${digest('a')}`))
+  await update(specOf('web:1'))
+  t.like(stored(), { image: 'web:1', pullsTag: true })
+  t.deepEqual(registry.lookups, [])
+})
+
 test('a tag is local until it is pulled or removed, and never if it names a registry', async t => {
   const { client, control: { images }, load } = await lab(t)
   await client.pullImage('pulled:1')

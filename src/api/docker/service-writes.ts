@@ -101,7 +101,9 @@ async function replace(context: Context, { name, spec: current, version }: Servi
     const { image: reference, imageName, pullsTag } = stored.task
     if (reference === undefined) return serviceImage(context, wanted)
     if (keepsImage) return { name: withTag(imageName!), reference, fault: null, pullsTag }
-    const isRepeated = familiarName(wanted) === familiarName(imageName!)
+    // An older docker CLI sends such a tag for `--no-resolve-image`, or after its own query has failed.
+    const removesDigest = !pullsAgain && !needsDigest && cliVersionOf(context) !== undefined
+    const isRepeated = !removesDigest && familiarName(wanted) === familiarName(imageName!)
     const next = await serviceImage(context, wanted, { isRepeated, needsDigest })
     // The stored reference may also have the registry of a short name, and another spelling would replace the tasks.
     const hasSameDigest = digestOf(reference) !== '' && digestOf(next.reference) === digestOf(reference)
