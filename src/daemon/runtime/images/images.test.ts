@@ -1,5 +1,5 @@
 // How often podman runs for the tasks of a node, and which image they get.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -17,9 +17,9 @@ import type { Manifest } from './views.ts'
 const APP = 'registry.test/app:1'
 const [OLD, NEW] = ['a', 'b'].map(digit => digit.repeat(64)) as [string, string]
 
-function setUp(t: ExecutionContext) {
-  const state = mkdtempSync(join(tmpdir(), 'tapmesh-images-'))
-  t.teardown(() => rmSync(state, { recursive: true }))
+/** @param state the directory of an earlier daemon */
+function setUp(t: ExecutionContext, state = mkdtempSync(join(tmpdir(), 'tapmesh-images-'))) {
+  t.teardown(() => rmSync(state, { recursive: true, force: true }))
   const parts = { config: { paths: { state, run: state } }, state: memoryState(), log: pino({ level: 'silent' }) }
   const images = new Images(parts as unknown as ConstructorParameters<typeof Images>[0], new FakeClock())
   const podman = {
@@ -59,7 +59,7 @@ function setUp(t: ExecutionContext) {
     images.manifests.find = async () => ({ repository, descriptor: { digest } }) as Manifest
     return { image: (await images.resolve(name)).reference, imageName: name }
   }
-  return { images, podman, pushAndResolve, start, startTen }
+  return { images, podman, pushAndResolve, start, startTen, state }
 }
 
 test('tasks that start together pull and mount their image once', async t => {
@@ -99,6 +99,30 @@ test('the tasks of a deployment share one pull of their tag, and the next deploy
   t.is(await start(deployed('1')), OLD)
   t.deepEqual(await startTen(deployed('2')), Array(10).fill(NEW))
   t.deepEqual(podman.commands, ['pull', 'inspect', 'create', 'mount'])
+})
+
+test('after a restart of the daemon, only a new deployment waits for the registry', async t => {
+  const earlier = setUp(t)
+  earlier.podman.registry.set(APP, OLD)
+  await earlier.start(deployed('1'))
+  const { podman, start } = setUp(t, earlier.state)
+  podman.local.set(APP, OLD)
+  podman.registry.set(APP, NEW)
+  t.is(await start(deployed('1')), OLD)
+  t.false(podman.commands.includes('pull'))
+  t.is(await start(deployed('2')), NEW)
+})
+
+test('a damaged record of deployments costs only another pull', async t => {
+  const earlier = setUp(t)
+  earlier.podman.registry.set(APP, OLD)
+  await earlier.start(deployed('1'))
+  for (const text of ['[["web",{"deployment":"1","ref', '{}']) {
+    writeFileSync(join(earlier.state, 'images', 'deployments'), text)
+    const { podman, start } = setUp(t, earlier.state)
+    podman.registry.set(APP, NEW)
+    t.is(await start(deployed('1')), NEW)
+  }
 })
 
 test('a deployment does not join a pull that started before it', async t => {

@@ -15,6 +15,7 @@ import type { Needs } from '../../network/parts.ts'
 import { checkKnowsServices, serviceImages } from '../disk/service-needs.ts'
 import type { TaskSpec } from '../tasks/views.ts'
 import { Archives } from './archives.ts'
+import { Deployments } from './deployments.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
 import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
@@ -34,8 +35,6 @@ export const PULLS_AT_ONCE = 3
 /** The attempts for a pull that is interrupted after it has started, and the pause between them. */
 export const PULL_TRIES_MAX = 5
 const PULL_PAUSE_MS = 3000
-/** The services whose last pull is remembered. One that is forgotten has its tag pulled again. */
-const DEPLOYMENTS_MAX = 4096
 /** The resolved tags that wait for a task. One that is forgotten is not set. */
 const RESOLVED_TAGS_MAX = 4096
 
@@ -89,8 +88,7 @@ export class Images {
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By reference, for as long as the image is mounted. */
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
-  /** By service: the pull of its tag for its newest deployment, which gives the reference to run. */
-  readonly #deployments = new Map<string, Readonly<{ deployment: string; reference: Promise<string> }>>()
+  readonly #deployments: Deployments
   /** By tag, with its registry: what resolve() has last found without a pull, until a task runs that image. */
   readonly #resolved = new Map<string, Readonly<{ name: string; reference: string }>>()
   /** By the ID of a substitute image: when to try again to pull the real one. */
@@ -109,6 +107,7 @@ export class Images {
     this.manifests = new Manifests(this.podman, this.logins)
     this.pulled = new PulledImages(state)
     this.localTags = new LocalTags(state, error => parts.log.warn({ err: error }, 'failed to record local image tags'))
+    this.#deployments = new Deployments(state, err => parts.log.warn({ err }, 'failed to record the pull of a service'))
     this.archives = new Archives(state)
     this.archives.sweep().catch(error => parts.log.warn({ err: error }, 'failed to delete temporary image archives'))
     parts.state.tasks.watch((_, after, before) => {
@@ -159,11 +158,14 @@ export class Images {
    * @throws ImageError in Docker's wording
    */
   async withImage<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
-    if (spec.image === undefined) return change(spec)
-    const reference = spec.pullsFor === undefined ? spec.image : await this.#pullOnce(spec.image, spec.pullsFor)
+    const { image, pullsFor } = spec
+    if (image === undefined) return change(spec)
+    const reference = pullsFor === undefined
+      ? image
+      : await this.#deployments.once(pullsFor, () => this.#pullNewest(image))
     const removals = this.#removals
     await removals
-    const unpacking = this.#unpack(reference, spec.imageName ?? withTag(spec.image))
+    const unpacking = this.#unpack(reference, spec.imageName ?? withTag(image))
     const [result] = await Promise.allSettled([unpacking])
     if (removals !== this.#removals) return this.withImage(spec, change) // that removal did not see it as used
     if (result.status === 'rejected') throw result.reason
@@ -331,20 +333,6 @@ export class Images {
     const done = work().finally(() => this.#unpacked.clear())
     this.#removals = Promise.allSettled([this.#removals, done]).then(() => {})
     return done
-  }
-
-  /** Later tasks of a deployment share its pull, so a restart or a failover does not wait for the registry. */
-  #pullOnce(name: string, { deployment, service }: NonNullable<TaskSpec['pullsFor']>): Promise<string> {
-    const known = this.#deployments.get(service)
-    if (known?.deployment === deployment) return known.reference
-    const reference = this.#pullNewest(name)
-    this.#deployments.delete(service)
-    this.#deployments.set(service, { deployment, reference })
-    if (this.#deployments.size > DEPLOYMENTS_MAX) this.#deployments.delete(this.#deployments.keys().next().value!)
-    reference.catch(() => {
-      if (this.#deployments.get(service)?.reference === reference) this.#deployments.delete(service)
-    })
-    return reference
   }
 
   /**
