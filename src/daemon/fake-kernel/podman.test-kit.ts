@@ -20,11 +20,11 @@ const stores = new Map<string, Set<Image>>()
 const idOf = (name: string): string => createHash('sha256').update(name).digest('hex')
 const digestOf = (name: string): string => `${repositoryOf(name)}@sha256:${idOf(idOf(name))}`
 const withRegistry = (name: string): string => name.includes('/') ? name : `docker.io/library/${name}`
-/** What the image "labeled:1" has besides. */
+/** What the image "labeled" has besides, by tag or by digest. */
 const LABELED = { Labels: { 'role': 'backup', 'tapmesh.docker-api': 'full', 'long': 'x'.repeat(20_000) },
   ExposedPorts: { '80/tcp': {} }, Cmd: ['serve'], Env: ['GONE=1', 'KEPT=1'] }
 const factsOf = (image: Image) => ({ ...image, Created: 1_767_323_045, Size: 3 << 20,
-  Config: { Entrypoint: ['/bin/app'], ...image.Names.includes(withRegistry('labeled:1')) && LABELED } })
+  Config: { Entrypoint: ['/bin/app'], ...image.Names.some(name => /\/labeled[:@]/.test(name)) && LABELED } })
 
 /** Every image has an index of its own, but the registry down.test is unreachable. */
 export function runSkopeo(words: readonly string[]): Ran {
