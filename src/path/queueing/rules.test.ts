@@ -126,7 +126,16 @@ test('bulk flows get a socket each, and then share those of their peer', t => {
   const { start } = makeSockets()
   t.deepEqual(range(10).map(() => start(7, 1)), [...range(8), 0, 1])
   t.deepEqual([1, 2, 1, 3, 4, 5].map(peer => start(peer, 2)), [8, 9, 8, 10, SHARED_SOCKET, SHARED_SOCKET])
-  t.deepEqual([start(4, IDLE_MS), start(4, IDLE_MS + 1)], [SHARED_SOCKET, 0])
+  t.deepEqual([start(4, IDLE_MS), start(4, IDLE_MS + 1)], [SHARED_SOCKET, 2])
+})
+
+test('streams spread evenly, also over sockets that earlier streams have left with a queue', t => {
+  const { queues, start } = makeSockets()
+  for (const socket of range(8).map(() => start(7, 1))) {
+    queues.sample(socket, { queuedBytes: () => socket % 3 === 0 ? 1000 : 0 }, 7, 0, 2)
+  }
+  const sockets = range(16).map(() => start(7, 2 * IDLE_MS))
+  t.deepEqual([...Map.groupBy(sockets, socket => socket).values()].map(flows => flows.length), Array(8).fill(2))
 })
 
 test('datagrams share a socket neither with TCP nor with another task', t => {

@@ -48,6 +48,10 @@ function makeTargetParts(): Int32Array {
   return Int32Array.from({ length: BULK_SENDERS + 1 }, (_, queues) => Math.round(96 / Math.sqrt(queues || 1)))
 }
 
+function makeOrder(): Int32Array {
+  return Int32Array.from({ length: SHARED_SOCKET }, (_, n) => SHARED_SOCKET - 1 - n)
+}
+
 class SendQueue {
   /** With `source`, the socket's owner. */
   peer = 0
@@ -72,7 +76,8 @@ export class SendQueues implements Backlogs {
   roundTrips: RoundTrips | null = null
   readonly #queues: readonly SendQueue[]
   readonly #workers: number
-  #lastAssigned = -1
+  /** The unshared sockets, by the time at which they last got a flow. */
+  readonly #newestFirst = makeOrder()
 
   constructor(workers = 1) {
     this.#workers = workers
@@ -80,16 +85,17 @@ export class SendQueues implements Backlogs {
   }
 
   /**
-   * Chooses the socket of a bulk flow: a free one, or else the next one of the same owner. Flows that share a socket
-   * are charged for each other's queue, so TCP shares one only with TCP to the same peer, and datagrams only with those of
-   * the same task.
+   * Chooses the socket of a bulk flow: a free one, or else the one of the same owner that got a flow longest ago. Flows
+   * that share a socket are charged for each other's queue, so TCP shares one only with TCP to the same peer, and
+   * datagrams only with those of the same task.
    */
   assign(peer: number, source: number, nowMs: number): number {
     let own = -1
     let free = -1
     let freeCount = 0
-    for (let step = SHARED_SOCKET; step > 0; step--) {
-      const socket = (this.#lastAssigned + step) % SHARED_SOCKET
+    const order = this.#newestFirst
+    for (let n = 0; n < SHARED_SOCKET; n++) {
+      const socket = order[n]!
       if (this.#isFree(socket, nowMs)) {
         free = socket
         freeCount += 1
@@ -100,7 +106,8 @@ export class SendQueues implements Backlogs {
     if (socket < 0) return SHARED_SOCKET
     this.#queues[socket]!.peer = peer
     this.#queues[socket]!.source = source
-    this.#lastAssigned = socket
+    order.copyWithin(1, 0, order.indexOf(socket))
+    order[0] = socket
     return socket
   }
 
