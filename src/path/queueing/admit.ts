@@ -85,7 +85,7 @@ function admitBulk(plane: Plane, queueing: Queueing, row: number, member: number
     drop(plane, DROP_CONGESTION)
     return DROPPED
   }
-  if (sockets.codel.isDue(socket) && respondsToSignal(plane, segmentBytes)
+  if (sockets.isSignalDue(socket, frame.lengthOctets) && respondsToSignal(plane, segmentBytes)
     && flows.takeSignal(row, sockets.reactionMs(socket), nowMs)) {
     sockets.codel.noteSignal(socket)
     if (!signalCongestion(plane, segmentBytes)) return DROPPED

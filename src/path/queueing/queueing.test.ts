@@ -96,7 +96,7 @@ test('the last segment of a message is never dropped', t => {
   send(40, stream())
   send(300, stream({ segments: 1, flags: ACK | PSH }))
   t.deepEqual(near.drops(), {})
-  send(1, stream())
+  send(3, stream())
   t.deepEqual(near.drops(), { congestion: 1 })
 })
 

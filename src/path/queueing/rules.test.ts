@@ -168,6 +168,22 @@ function firstSignalMs(roundTripsMs, queuedMs) {
   return found === undefined ? 'never' : found - 1000
 }
 
+test('flows that share a socket get signals by their bytes, and not by their frames', t => {
+  const { queues, start } = makeSockets()
+  const socket = start(7, 0)
+  const signals = new Map([[3000, 0], [18_000, 0]])
+  range(60_000).forEach(nowMs => {
+    const bytes = nowMs % 3 === 0 ? 18_000 : 3000
+    queues.sample(socket, { queuedBytes: () => nowMs % 131 === 0 ? 0 : 1 << 20 }, 7, 0, nowMs)
+    if (queues.isSignalDue(socket, bytes)) {
+      queues.codel.noteSignal(socket)
+      signals.set(bytes, signals.get(bytes) + 1)
+    }
+    queues.noteSent(socket, 7, bytes, nowMs)
+  })
+  t.true(signals.get(18_000) > 2 * signals.get(3000), JSON.stringify([...signals]))
+})
+
 test('the target and the interval follow the round trip', t => {
   t.deepEqual([firstSignalMs([0], 6), firstSignalMs([80], 30), firstSignalMs([80], 31)], [100, 'never', 160])
   t.is(firstSignalMs([60_000], 151), 2 * ROUND_TRIP_MS_MAX)

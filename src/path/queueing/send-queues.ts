@@ -31,6 +31,8 @@ const REACTION_ROUND_TRIPS = 4
  * round trip is queued when it is signaled, and n flows need 1/√n of that.
  */
 const TARGET_PARTS = makeTargetParts()
+/** One byte in so many selects the frame that gets a due signal. It is a power of two. */
+const SIGNAL_STRIDE_BYTES = 32 << 10
 /** A socket's rate is measured over this time. */
 const WINDOW_MS = 64
 /** A frame that is still charged to its socket after this time shows that the link has a queue. */
@@ -65,6 +67,8 @@ class SendQueue {
   isOverrun = false
   windowMs = -WINDOW_MS
   windowBytes = 0
+  /** What it has sent, modulo SIGNAL_STRIDE_BYTES. */
+  strideBytes = 0
   /** The first frame of the window has been sent through the socket, and has not been checked for yet. */
   isProbing = false
   /** When the link last had a queue. */
@@ -147,6 +151,14 @@ export class SendQueues implements Backlogs {
     return queue.source !== TCP_SOURCE && queue.isOverrun
   }
 
+  /**
+   * Whether the next frame gets a signal. Its chance follows its size: a flow that has just had a loss sends smaller frames,
+   * and would otherwise go on getting the signals for the other flows of its socket.
+   */
+  isSignalDue(socket: number, bytes: number): boolean {
+    return this.codel.isDue(socket) && this.#queues[socket]!.strideBytes + bytes >= SIGNAL_STRIDE_BYTES
+  }
+
   /** How long a flow on this socket needs to respond to a signal. */
   reactionMs(socket: number): number {
     return REACTION_ROUND_TRIPS * this.#queues[socket]!.roundTripMs
@@ -158,6 +170,7 @@ export class SendQueues implements Backlogs {
    */
   noteSent(socket: number, peer: number, bytes: number, nowMs: number): boolean {
     const queue = this.#queues[socket]!
+    queue.strideBytes = queue.strideBytes + bytes & SIGNAL_STRIDE_BYTES - 1
     const windowMs = elapsedMs(queue.windowMs, nowMs)
     const hasQueue = elapsedMs(queue.queuedMs, nowMs) < QUEUE_MEMORY_MS
     if (windowMs < WINDOW_MS) {
