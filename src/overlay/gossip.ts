@@ -160,7 +160,7 @@ export class ClusterNode {
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
     const inbox = new Inbox({ nowMs: () => clock.nowMs(), defer: setImmediate, handle: event => this.#step(event),
-      lag: this.mesh.lag, counters: this.tables.counters })
+      isSocketBehind: () => this.transport.isBehind, lag: this.mesh.lag, counters: this.tables.counters })
     this.onMessage(TABLES_MESSAGE, (from, bytes) => inbox.push(from.name, bytes))
   }
 

@@ -10,7 +10,7 @@ import type { MeshAddress } from './address.ts'
 import { layCables } from './cables.ts'
 import { sealStream, StreamReader } from './stream.ts'
 import { HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX, type ReadMessage } from './transport.ts'
-import { NodeTransport, type NodeTransportOptions } from './transport.node.ts'
+import { DATAGRAMS_PER_TURN, NodeTransport, type NodeTransportOptions } from './transport.node.ts'
 
 const TERMS = { label: '', keys: [] }
 const DEADLINE_MS = 60_000
@@ -249,4 +249,14 @@ test('all that had come is read before somebody is told so', async t => {
   t.is(b.heard.datagrams.length, 0)
   await new Promise<void>(resolve => { b.transport.whenRead(resolve) })
   t.is(b.heard.datagrams.length, count)
+})
+
+test('a transport is behind from its first full turn until the socket is empty', async t => {
+  const a = await open(t)
+  const wasBehind = []
+  const b = await open(t, { onOther: () => wasBehind.push(b.transport.isBehind) > 0 })
+  const count = 3 * DATAGRAMS_PER_TURN
+  for (let n = 0; n < count; n += 1) a.transport.send(b.transport.address, Uint8Array.of(n))
+  t.true(await until(() => wasBehind.length === count && !b.transport.isBehind))
+  t.deepEqual(wasBehind, Array.from({ length: count }, (_, n) => n >= DATAGRAMS_PER_TURN))
 })

@@ -14,6 +14,8 @@ import { NodeStreams, type StreamOptions } from './transport-streams.ts'
 
 /** Bursts of a large cluster wait in the kernel; what it allows is net.core.rmem_max. */
 const RECEIVE_BUFFER_OCTETS = 2 << 20
+/** libuv reads no more datagrams from a socket in one turn of the event loop. */
+export const DATAGRAMS_PER_TURN = 32
 
 export type NodeTransportOptions = StreamOptions & Readonly<{
   /** Where to listen, port 0 takes any; null: none yet, so nothing comes and nothing goes. */
@@ -33,6 +35,8 @@ export class NodeTransport implements MeshTransport {
   #sockets: Sockets | null = null
   #sockets6: Sockets | null = null
   #isClosed = false
+  #datagramsInTurn = 0
+  #isBehind = false
 
   constructor(options: NodeTransportOptions) {
     this.#options = options
@@ -50,6 +54,11 @@ export class NodeTransport implements MeshTransport {
 
   get isListening(): boolean {
     return this.#sockets !== null && !this.#isClosed
+  }
+
+  /** Whether the last turn of the event loop has left datagrams in the socket. */
+  get isBehind(): boolean {
+    return this.#isBehind
   }
 
   async open(handlers: TransportHandlers): Promise<void> {
@@ -138,6 +147,17 @@ export class NodeTransport implements MeshTransport {
     await Promise.all([this.#sockets, this.#sockets6].filter(sockets => sockets !== null).map(closeSockets))
   }
 
+  #countDatagram(): void {
+    this.#datagramsInTurn += 1
+    if (this.#datagramsInTurn === 1 && !this.#isBehind) setImmediate(() => this.#endTurn())
+  }
+
+  #endTurn(): void {
+    this.#isBehind = this.#datagramsInTurn >= DATAGRAMS_PER_TURN
+    this.#datagramsInTurn = 0
+    if (this.#isBehind) setImmediate(() => this.#endTurn())
+  }
+
   #socketsFor({ host }: MeshAddress): Sockets | null {
     if (familyOf(host) === familyOf(this.address.host)) return this.#sockets
     return familyOf(host) === 6 ? this.#sockets6 : null
@@ -158,6 +178,7 @@ export class NodeTransport implements MeshTransport {
       await bind(udp, host, port)
       udp.on('error', () => { this.counters.datagramsFailed += 1 })
       udp.on('message', (octets, from) => {
+        this.#countDatagram()
         if (isCut(from.address)) return
         this.counters.datagramsIn += 1
         this.counters.datagramOctetsIn += octets.length

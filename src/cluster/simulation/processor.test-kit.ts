@@ -1,6 +1,7 @@
 // CPU time for simulated daemons. Without it they handle any amount of work at once, so no simulation could overload one.
 // Each daemon has one main thread, and the threads that have work share the cores equally.
 import type { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { DATAGRAMS_PER_TURN } from '../mesh/transport.node.ts'
 
 /**
  * What work costs, in milliseconds. The figures are estimates, scaled so that a node that runs nothing pays about what a
@@ -23,8 +24,6 @@ export const COST_MS = {
 
 /** How many datagrams of about 1 kB Linux queues: with the buffer that the daemon requests, and if it has the default. */
 export const SOCKET_DATAGRAMS = { requested: 1820, linuxDefault: 184 } as const
-/** libuv reads so many datagrams before it runs timers again. */
-const DATAGRAMS_PER_TURN = 32
 
 type Job = () => void
 
@@ -46,11 +45,14 @@ export class MainThread {
   usedMs = 0
   /** Datagrams that found the socket full. */
   overflows = 0
+  /** The last turn has left datagrams in the socket. */
+  isBehind = false
   readonly #processor: Processor
   readonly #timers: Job[] = []
   readonly #socket: Job[] = []
   /** What is left of this turn of the event loop. */
   #turn: Job[] = []
+  #wasFull = false
   #owedMs = 0
 
   constructor(processor: Processor) {
@@ -104,8 +106,11 @@ export class MainThread {
   #work(): void {
     const { busy, time } = this.#processor
     while (this.#owedMs === 0) {
-      if (this.#turn.length === 0)
+      if (this.#turn.length === 0) {
+        this.isBehind = this.#wasFull
+        this.#wasFull = this.#socket.length >= DATAGRAMS_PER_TURN
         this.#turn = [...this.#timers.splice(0), ...this.#socket.splice(0, DATAGRAMS_PER_TURN)]
+      }
       const job = this.#turn.shift()
       if (job === undefined) return void busy.delete(this)
       job()

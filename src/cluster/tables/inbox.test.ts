@@ -8,19 +8,21 @@ function setUp() {
   const [lag, counters] = [new Lag(), makeCounters()]
   const deferred: (() => void)[] = []
   const handled: string[] = []
+  const socket = { isBehind: false }
   let nowMs = 0
   const inbox = new Inbox({
     lag,
     counters,
     nowMs: () => nowMs,
     defer: run => deferred.push(run),
+    isSocketBehind: () => socket.isBehind,
     handle(event) {
       if (event.type === 'message') handled.push(`${event.from} ${event.waitedMs}`)
       nowMs += SLICE_MS / 2
     },
   })
   const turn = (): void => deferred.splice(0).forEach(run => run())
-  return { counters, deferred, handled, inbox, turn, isLagging: () => lag.isLagging(nowMs) }
+  return { counters, deferred, handled, inbox, socket, turn, isLagging: () => lag.isLagging(nowMs) }
 }
 
 test('messages are handled at once until a turn has used its time, and the others in order in later turns', t => {
@@ -34,6 +36,18 @@ test('messages are handled at once until a turn has used its time, and the other
   t.deepEqual(handled, [`e ${SLICE_MS}`, `f ${SLICE_MS / 2}`])
   turn()
   t.deepEqual([deferred.length, isLagging()], [0, false])
+})
+
+test('while datagrams wait in the socket, a turn handles one message', t => {
+  const { handled, inbox, socket, turn } = setUp()
+  socket.isBehind = true
+  for (const from of 'abcde') inbox.push(from, new Uint8Array(1))
+  t.is(handled.length, 1)
+  turn()
+  t.is(handled.length, 2)
+  socket.isBehind = false
+  turn()
+  t.is(handled.length, 4)
 })
 
 test('a backlog makes the node lag, and is limited', t => {

@@ -1,5 +1,6 @@
 // Limits the time that table messages take in one turn of the event loop. They share a socket with keepalives and probes,
-// and a thread with commands, none of which may wait behind a backlog of rows. So the backlog waits here instead.
+// and a thread with commands, none of which may wait behind a backlog of rows. So the backlog waits here instead,
+// where the node can also see how late it is.
 import type { Lag } from '../mesh/lag.ts'
 import type { TablesCounters } from './counters.ts'
 import type { TablesEvent } from './events.ts'
@@ -15,6 +16,8 @@ type InboxParts = Readonly<{
   nowMs: () => number
   /** Runs a function in this turn of the event loop, after its I/O, or in the next. */
   defer: (run: () => void) => void
+  /** Whether datagrams wait in the socket. A turn reads only a few, so it must then be short: it handles one message. */
+  isSocketBehind: () => boolean
   handle: (event: TablesEvent) => void
   lag: Lag
   counters: TablesCounters
@@ -27,7 +30,8 @@ export class Inbox {
   /** The oldest first. */
   readonly #queue = new Set<Queued>()
   #queuedBytes = 0
-  #spentMs = 0
+  /** On messages in this turn; null before the first. */
+  #spentMs: number | null = null
   #isDeferred = false
 
   constructor(parts: InboxParts) {
@@ -44,17 +48,17 @@ export class Inbox {
   }
 
   #work(): void {
-    const { defer, handle, lag, nowMs } = this.#parts
+    const { defer, handle, isSocketBehind, lag, nowMs } = this.#parts
     try {
       for (const message of this.#queue) {
-        if (this.#spentMs >= SLICE_MS) return
+        if (this.#spentMs !== null && (this.#spentMs >= SLICE_MS || isSocketBehind())) return
         const { atMs, bytes, from } = message
         this.#queue.delete(message)
         this.#queuedBytes -= bytes.length + OVERHEAD_BYTES
         const startMs = nowMs()
         lag.note(startMs, startMs - atMs)
         handle({ type: 'message', from, octets: bytes, waitedMs: startMs - atMs })
-        this.#spentMs += nowMs() - startMs
+        this.#spentMs = (this.#spentMs ?? 0) + nowMs() - startMs
       }
     } finally {
       if (!this.#isDeferred) defer(() => this.#nextTurn())
@@ -64,7 +68,7 @@ export class Inbox {
 
   #nextTurn(): void {
     this.#isDeferred = false
-    this.#spentMs = 0
+    this.#spentMs = null
     if (this.#queue.size > 0) this.#work()
   }
 }

@@ -250,7 +250,8 @@ export class World {
       if (node.tables === tables) this.step(node, event)
     }
     const inbox = this.#inboxes.get(tables)
-      ?? new Inbox({ nowMs: () => thread.nowMs(), defer: run => thread.run(run), handle, lag, counters: tables.counters })
+      ?? new Inbox({ nowMs: () => thread.nowMs(), defer: run => thread.run(run), handle, lag, counters: tables.counters,
+        isSocketBehind: () => thread.isBehind })
     this.#inboxes.set(tables, inbox)
     inbox.push(from, octets)
   }
