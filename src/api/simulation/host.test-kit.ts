@@ -13,6 +13,11 @@ import { startServer } from '../server/server.ts'
 /** The daemons write their logs to standard error at this level. */
 const LOG_LEVEL = process.env['SIMULATION_LOG'] ?? 'silent'
 
+const OWN_PROGRAM = { cli, makeHandlers, parseConfig, startOnFakeKernel, startServer }
+export type Program = typeof OWN_PROGRAM
+/** By name: the hosts that have an earlier release installed. */
+export const releasedPrograms = new Map<string, Program>()
+
 export class Host {
   readonly name: string
   config: Config
@@ -45,7 +50,11 @@ export class Host {
     // Failures are detected as quickly as in production.
     const settings = JSON.stringify({ ...fakeHostSettings(directory, this.name), timers: { reconcileSeconds: 3600 } })
     writeFileSync(this.#configFile, settings)
-    return parseConfig(settings, this.name)
+    return this.#program.parseConfig(settings, this.name)
+  }
+
+  get #program(): Program {
+    return releasedPrograms.get(this.name) ?? OWN_PROGRAM
   }
 
   /** The daemon must be down. */
@@ -71,7 +80,7 @@ export class Host {
   }
 
   tapmesh(words: readonly string[]): Promise<Ended> {
-    return cli(
+    return this.#program.cli(
       words[0] === 'restore' ? [...words, '--config', this.#configFile] : ['--socket', this.#socketPath, ...words],
     )
   }
@@ -80,6 +89,7 @@ export class Host {
     const log = pino({ level: LOG_LEVEL, base: { host: this.name } }, process.stderr)
     const clock = { ...systemClock, nowMs: () => performance.now() + this.driftMs,
       wallMs: () => Date.now() + this.skewMs }
+    const { makeHandlers, startOnFakeKernel, startServer } = this.#program
     const daemon = await startOnFakeKernel(this.config, log, clock)
     const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
     this.#prepareRestart = () => daemon.prepareRestart()

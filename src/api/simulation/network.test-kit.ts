@@ -87,21 +87,25 @@ function track(socket: Socket, from: string, options: TcpSocketConnectOpts): Par
 
 /** The address of the transport that is opening a stream. */
 let exchanging: string | undefined
-const { exchange, send } = NodeTransport.prototype
 const { connect } = Socket.prototype
 
-NodeTransport.prototype.send = function(to, bytes) {
-  if (!isCut(this.address.host, to.host) && !isLost(to.host, bytes.length)) send.call(this, to, bytes)
-}
-
-NodeTransport.prototype.exchange = function(request) {
-  exchanging = this.address.host
-  try {
-    exchange.call(this, request)
-  } finally {
-    exchanging = undefined
+/** @param prototype each release has its own class */
+export function applyFaultsTo(prototype: NodeTransport): void {
+  const { exchange, send } = prototype
+  prototype.send = function(to, bytes) {
+    if (!isCut(this.address.host, to.host) && !isLost(to.host, bytes.length)) send.call(this, to, bytes)
+  }
+  prototype.exchange = function(request) {
+    exchanging = this.address.host
+    try {
+      exchange.call(this, request)
+    } finally {
+      exchanging = undefined
+    }
   }
 }
+
+applyFaultsTo(NodeTransport.prototype)
 
 function addressOf(certificate: string): string {
   const [, name, address] = /DNS:(.+), IP Address:([\d.]+)/.exec(new X509Certificate(certificate).subjectAltName!)!
