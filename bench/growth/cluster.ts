@@ -1,8 +1,11 @@
 // The nodes of a lab as one cluster: what runs on them, and the faults that bench/cluster causes.
 import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { makeCall } from '../../src/api/http-client.ts'
 import { descends, readOrEmpty, takeSnapshot } from '../common/cpu.ts'
 import type { Lab } from '../orchestration/lab.ts'
+import { Quota } from './quota.ts'
 
 const CALL_TIMEOUT_MS = 60_000
 /** The switch that partitioned nodes are moved to. */
@@ -12,6 +15,7 @@ export class Cluster {
   readonly nodes: readonly string[]
   readonly #lab: Lab
   readonly #tree: string
+  #quota: Quota | undefined
 
   constructor(lab: Lab, size: number, tree: string) {
     this.nodes = Array.from({ length: size }, (_, n) => `node${n + 1}`)
@@ -37,6 +41,20 @@ export class Cluster {
     await this.#lab.script(['up', '--bare'])
   }
 
+  async close(): Promise<void> {
+    await this.#lab.script(['down'])
+    this.#quota?.remove()
+    this.#quota = undefined
+  }
+
+  /** All daemons together get only so many cores during this time. */
+  async starve(cores: number, durationMs: number): Promise<void> {
+    this.#quota = new Quota(this.#processes(this.nodes, line => line.includes('\0daemon\0--config\0')))
+    this.#quota.set(cores)
+    await sleep(durationMs)
+    this.#quota.set(availableParallelism())
+  }
+
   async killAndStartDaemons(): Promise<void> {
     await Promise.all(this.nodes.map(node => this.#lab.script(['daemon', node, 'kill'])))
     await this.#startDaemons('cluster')
@@ -53,12 +71,7 @@ export class Cluster {
   /** How many processes on these nodes run one of the commands. */
   running(commands: readonly (readonly string[])[], nodes = this.nodes): number {
     const wanted = commands.map(command => `${command.join('\0')}\0`)
-    const snapshot = takeSnapshot()
-    const roots = this.rootsOf(nodes)
-    return [...snapshot.processes.keys()].filter(pid =>
-      descends(snapshot, pid, ancestor => roots.includes(ancestor))
-      && wanted.includes(readOrEmpty(`/proc/${pid}/cmdline`))
-    ).length
+    return this.#processes(nodes, line => wanted.includes(line)).length
   }
 
   /** Of all nodes, since the lab was created. */
@@ -69,6 +82,14 @@ export class Cluster {
   sentBytes(node: string): number {
     const devices = readFileSync(`/proc/${this.#lab.pidOf(node)}/net/dev`, 'utf8')
     return Number(/eth1:(?:\s*\d+){8}\s+(\d+)/.exec(devices)![1])
+  }
+
+  #processes(nodes: readonly string[], matches: (commandLine: string) => boolean): number[] {
+    const snapshot = takeSnapshot()
+    const roots = this.rootsOf(nodes)
+    return [...snapshot.processes.keys()].filter(pid =>
+      descends(snapshot, pid, ancestor => roots.includes(ancestor)) && matches(readOrEmpty(`/proc/${pid}/cmdline`))
+    )
   }
 
   #startDaemons(peers: 'none' | 'cluster'): Promise<void> {

@@ -16,6 +16,7 @@ export type Cost = Readonly<{
 }>
 type Needed = Readonly<{ starts: number; stops: number }>
 
+export const EVENTS = 10
 /** It runs no task. */
 const BYSTANDER = 'node1'
 const FIRST_WORKER = 'node4'
@@ -26,6 +27,9 @@ const PLACEMENT = { networks: [{ network: 'bench' }], constraints: [`node.hostna
 const NOTHING: Needed = { starts: 0, stops: 0 }
 const POLL_MS = 1000
 const SETTLE_MS = 5000
+const STARVED_MS = 60_000
+/** Of the CPU that the first update used. */
+const STARVED_SHARE = 0.1
 const TIMEOUT_MS = 300_000
 
 export class Events {
@@ -55,13 +59,22 @@ export class Events {
         { name: 'web', replicas, command: FIRST, update: { parallelism: 20, monitorMs: 0 }, ...PLACEMENT })
       this.#wanted.replicas = replicas
     })
-    yield this.#measure('Update', { starts: replicas, stops: replicas }, async () => {
-      await cluster.call('updateService', 'web', { command: SECOND })
-      this.#wanted.command = SECOND
-    })
+    const replaced = { starts: replicas, stops: replicas }
+    const update = await this.#measure('Update', replaced, () => this.#update(SECOND))
+    yield update
     yield* this.#lose('a node', [FIRST_WORKER])
     yield* this.#lose('a third', nodes.slice(-Math.floor(nodes.length / 3)))
     yield this.#measure('Start of all daemons', NOTHING, () => cluster.killAndStartDaemons())
+    const cores = STARVED_SHARE * update.cpuSeconds / (update.seconds! + SETTLE_MS / 1000)
+    yield this.#measure(`Update with ${cores.toFixed(2)} cores for a minute`, replaced, async () => {
+      await this.#update(FIRST)
+      await cluster.starve(cores, STARVED_MS)
+    })
+  }
+
+  async #update(command: string[]): Promise<void> {
+    await this.#cluster.call('updateService', 'web', { command })
+    this.#wanted.command = command
   }
 
   async *#lose(what: string, nodes: readonly string[]): AsyncGenerator<Cost> {
