@@ -5,6 +5,7 @@ import { rendezvousFirst } from '../../base/rendezvous.ts'
 import type { Write } from '../tables/events.ts'
 import type { ClusterFacts } from './facts.ts'
 import type { Now } from './orders.ts'
+import { volumeOf } from './placement/volume-homes.ts'
 import { previousKey, type ServiceRow, TABLE_ROLLOUT, TABLE_SERVICE } from './rows.ts'
 
 /** How long a tombstone is kept after the removal. It is kept longer while a task of its service lives. */
@@ -33,11 +34,14 @@ export function existingServices<T extends Incarnation>(rows: Rows<T>): [id: str
   return [...rows].filter(([key]) => !key.includes('/') && existingRow(rows, key) !== undefined)
 }
 
-/** Only what names and load balancing need: the environment and the arguments may be confidential. */
-export function tombstoneOf({ createdAt, generation, spec, version }: ServiceRow, wallMs: number): ServiceRow {
+/**
+ * Only what names and load balancing need, and the slots that have volumes: the environment and the arguments may be
+ * confidential.
+ */
+export function tombstoneOf({ createdAt, generation, slots, spec, version }: ServiceRow, wallMs: number): ServiceRow {
   const { endpointMode, mode, name, ports, replicas, rollback, scheduler, task, update, weights } = spec
   const { force, hostname, networks, restart, runtime, stopGraceMs, tty } = task
-  return { createdAt, generation, version, updatedAt: wallMs,
+  return { createdAt, generation, version, updatedAt: wallMs, ...slots && volumeOf(spec, '') !== null && { slots },
     spec: { endpointMode, labels: {}, mode, name, ports, replicas, rollback, scheduler, update, weights,
       task: { command: [name], env: [], constraints: [], force, hostname, networks, restart, runtime, stopGraceMs, tty } } }
 }

@@ -106,7 +106,7 @@ test('a service that is created again reports a copy that was used since', async
     await run('service', 'rm', name)
   }
   t.regex(await create(...DATA),
-    /continues with the copy of volume "data" on node1; to use the copy on node2 instead, add the constraint /)
+    /older copy of volume "data" on node1, without its data on node2; to use that data, add the constraint \S+node2/)
 })
 
 test('the copy of the running task outranks one that a returning node has used later', async t => {

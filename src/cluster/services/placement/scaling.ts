@@ -2,7 +2,8 @@
 // records the result in the service's row, so that no node has to guess which tasks were running at that time.
 //
 // The slots of a service with a named volume are listed in the order in which they were added, and the later one goes
-// first among equals. So scaling up and down again keeps the slot that had the data, whatever its number.
+// first among equals. So scaling up and down again keeps the slot that had the data, whatever its number. A service
+// that is created again resumes the slots of its predecessor in the same way: see former-slots.ts.
 import { pinnedContents } from '../../secrets/pins.ts'
 import { restartingSlots } from '../crashes.ts'
 import type { ClusterFacts, ServiceFact, TaskFact } from '../facts.ts'
@@ -10,6 +11,7 @@ import { isJob } from '../jobs.ts'
 import type { ServiceRow } from '../rows.ts'
 import { isLive, slotNumbers } from '../slots.ts'
 import { fits } from '../spec/constraints.ts'
+import { type FormerSlot, formerSlots } from './former-slots.ts'
 import { Spread } from './spread.ts'
 import { volumeOf } from './volume-homes.ts'
 
@@ -24,7 +26,8 @@ const [NO_TASK, STARTING, UNSTABLE, RUNNING] = [0, 1, 2, 3]
 export function nextSlots(facts: ClusterFacts, id: string, next: Version, wallMs: number): ServiceRow['slots'] {
   const before = facts.services.get(id)
   const { mode, replicas } = next.spec
-  if (before === undefined || mode === 'global' || isJob(next)) return undefined
+  if (mode === 'global' || isJob(next)) return undefined
+  if (before === undefined) return listed(firstSlots(facts, id, next))
   const isFree = facts.allows('slotGaps') && !dependsOnSlots(next) && !dependsOnSlots(facts.rows.get(id)!)
   const isOrdered = isFree && volumeOf(next.spec, '') !== null
   const known = before.slots ?? slotNumbers(before)
@@ -35,7 +38,25 @@ export function nextSlots(facts: ClusterFacts, id: string, next: Version, wallMs
   else if (!isFree || before.spec.replicas === 0) slots = slots.slice(0, replicas!)
   else slots = survivors(facts, candidatesOf(facts, before, next, slots, wallMs), next)
   if (!isOrdered) slots = slots.toSorted((a, b) => a - b)
-  return slots.some((slot, n) => slot !== n + 1) ? slots : undefined
+  return listed(slots)
+}
+
+/** A row omits the slots 1 to N. */
+const listed = (slots: number[]): ServiceRow['slots'] => slots.some((slot, n) => slot !== n + 1) ? slots : undefined
+
+function firstSlots(facts: ClusterFacts, id: string, next: Version): number[] {
+  if (!facts.allows('slotGaps') || dependsOnSlots(next)) return []
+  const { spec } = next
+  const former = formerSlots(facts, { id, spec, version: 0, generation: 0 })
+  const slots = former.map(({ slot }) => slot)
+  if (spec.replicas === 0) return slots
+  if (spec.replicas! >= slots.length) return withLowestFree(slots, spec.replicas!)
+  const mayReturn = ({ copy }: FormerSlot): boolean => {
+    const node = facts.nodes.get(copy?.node ?? '')
+    return node !== undefined && fits(spec.task, node)
+  }
+  const preferred = [...former.filter(mayReturn), ...former.filter(one => !mayReturn(one))]
+  return preferred.slice(0, spec.replicas!).map(({ slot }) => slot)
 }
 
 /** Whether the number of a slot gives its task a role. The text of a templated secret or config is not known here. */

@@ -21,6 +21,11 @@ type Seen = Readonly<{
 
 export const slotKey = (service: string, slot: string): string => `${service}/${slot}`
 
+export function slotOfKey(key: string): { service: string; slot: string } {
+  const [service = '', slot = ''] = key.split('/')
+  return { service, slot }
+}
+
 export class Vacancies {
   /** By slotKey(). */
   readonly #slots = new Map<string, Seen>()

@@ -6,6 +6,8 @@ import { namedVolumesOf } from '../spec/mounts.ts'
 import { fillPlaceholders } from '../spec/placeholders.ts'
 import { sampleContext } from '../spec/template-context.ts'
 
+type NamedNode = Pick<NodeFact, 'id' | 'name'>
+
 const cache = new WeakMap<ServiceFact, Map<string, readonly string[]>>()
 
 /** A name that depends on the task or the node is filled with sample values, so no node has that volume. */
@@ -17,8 +19,18 @@ export function volumeNamesOf(service: ServiceFact, slot: string): readonly stri
 }
 
 /** @param node also fills in names that depend on the node */
-export function volumeNamesOn({ id, spec }: ServiceFact, slot: string, node?: Pick<NodeFact, 'id' | 'name'>): string[] {
-  const names = spec.mode === 'global' ? [] : namedVolumesOf(spec.task.mounts)
+export function volumeNamesOn(service: ServiceFact, slot: string, node?: NamedNode): string[] {
+  const { mode, task } = service.spec
+  return filled(mode === 'global' ? [] : namedVolumesOf(task.mounts), service, slot, node)
+}
+
+/** All named volumes of a slot, also the shared and disposable ones. */
+export function mountedVolumesOn(service: ServiceFact, slot: string, node: NamedNode | undefined): string[] {
+  const names = (service.spec.task.mounts ?? []).flatMap(({ source, type }) => type === 'volume' ? source ?? [] : [])
+  return filled(names, service, slot, node)
+}
+
+function filled(names: string[], { id, spec }: ServiceFact, slot: string, node: NamedNode | undefined): string[] {
   if (!names.some(name => name.includes('{{'))) return names
   const { Node, Service, Task } = sampleContext(spec.name, spec.labels)
   const context = {

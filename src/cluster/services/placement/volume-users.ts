@@ -1,11 +1,13 @@
 // Which copies of volumes the services use, and what users should know when a command separates a service from one.
 import type { ClusterFacts, NodeFact, ServiceFact } from '../facts.ts'
+import { tombstoneKey } from '../removals.ts'
 import type { ServiceTemplate } from '../rows.ts'
 import { fits } from '../spec/constraints.ts'
 import { namedVolumesOf, type TaskMount } from '../spec/mounts.ts'
 import { isExclusive } from '../spec/node-loss.ts'
 import { STORAGE_LABEL, storageOf } from '../spec/volume-storage.ts'
 import type { VolumeFact } from '../volume-rows.ts'
+import { formerSlots } from './former-slots.ts'
 import { shortList } from './minority.ts'
 import { slotKey } from './vacancies.ts'
 import { volumeOf } from './volume-homes.ts'
@@ -79,7 +81,8 @@ export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): s
   const subject = `service ${service.spec.name}`
   const before = facts.services.get(service.id)
   const known = new Set(before === undefined ? [] : [...usesOf(facts, before)].flatMap(({ eligible }) => eligible))
-  const ofSlots = [...usesOf(facts, service)].flatMap(use => {
+  const uses = before === undefined ? firstUses(facts, service) : [...usesOf(facts, service)]
+  const ofSlots = uses.flatMap(use => {
     const { copies, eligible, newest, slot } = use
     const { name } = newest[0]!
     const [volume, from, to] = [`volume "${name}"`, nodesOf(facts, newest), nodesOf(facts, copies)]
@@ -95,7 +98,11 @@ export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): s
     const rank = Math.max(-1, ...copies.map(rankOf))
     // No task has used such a copy, so a user has imported or created it.
     if (rank === 0) return `${continues}; the copy on ${from} stays behind`
-    if (rank > 0) return `${subject} returns to the older copy of ${volume} on ${to}, without its data on ${from}`
+    if (rank > 0) {
+      const advice = eligible.includes(newest[0]!) ? `; to use that data, add the constraint ${pinTo(facts, newest)}`
+        : ''
+      return `${subject} returns to the older copy of ${volume} on ${to}, without its data on ${from}${advice}`
+    }
     return `${subject} starts without its data: ${volume} stays on ${from}, which its constraints exclude; `
       + `to return to the data, replace them with ${pinTo(facts, newest)}`
   })
@@ -108,6 +115,27 @@ export function leftBehindWarnings(facts: ClusterFacts, service: ServiceFact): s
     + `which stay on ${nodesOf(facts, copies)}`
   )
   return limited([...ofSlots, ...ofFormerSlots, ...ofMounts])
+}
+
+/** The only slot of a new service should have the newest data of each volume, whichever slot or service wrote it. */
+function firstUses(facts: ClusterFacts, service: ServiceFact): Use[] {
+  const uses = [...usesOf(facts, service)]
+  if ((service.spec.replicas ?? 0) > 1) return uses
+  const former = formerSlots(facts, service).map(({ slot }) => String(slot))
+  const prefix = slotKey(service.id, '')
+  return uses.map(use => {
+    const { name, storage } = use.newest[0]!
+    if (storage !== undefined || !volumeNamesOf(service, use.slot).includes(name)) return use
+    const all = [...facts.volumesNamed(name).values()].filter(copy => copy.storage === undefined)
+    // Slots that were removed together have equally new data.
+    const lastSlot = facts.rows.has(tombstoneKey(service.id)) && former.includes(use.slot) ? use.slot : former[0]
+    const own = lastUsedBy(all, slotKey(service.id, lastSlot ?? use.slot))
+    if (own === undefined) return use
+    const isUsedSince = (copy: VolumeFact): boolean =>
+      Object.entries(copy.uses).some(([key, atMs]) => !key.startsWith(prefix) && atMs > rankOf(own))
+    const later = all.filter(isUsedSince).sort((a, b) => rankOf(b) - rankOf(a))
+    return { ...use, newest: [later[0] ?? own] }
+  })
 }
 
 /** A user may expect that scaling down removes the highest slots, so it is reported when data of a lower one goes unused. */

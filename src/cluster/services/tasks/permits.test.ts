@@ -1,11 +1,12 @@
 import test from 'ava'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { ClusterFacts, type TaskFact } from '../facts.ts'
+import { ClusterFacts, type ServiceFact, type TaskFact } from '../facts.ts'
 import type { LocalEvent, Orders, RestoredTask } from '../orders.ts'
 import type { ServiceTaskRow } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { templateOf } from '../templates.ts'
 import { timeoutMsOf } from '../snapshots.test-kit.ts'
+import type { VolumeFact } from '../volume-rows.ts'
 import { makeDrainCounters } from './drains.ts'
 import { Orchestrator } from './orchestrator.ts'
 import { decodePermit, encodePermit, type PermitMessage } from './permit-message.ts'
@@ -20,6 +21,8 @@ class Node {
   readonly #mayJudge: boolean
   isSaved = true
   unlisted: readonly string[] = []
+  /** The slotKey() of a process that has outlived its task. */
+  remnant = ''
   #nowMs = 0
 
   constructor(restored: readonly RestoredTask[] = [], tasks: readonly TaskFact[] = [], mayJudge = true) {
@@ -39,7 +42,11 @@ class Node {
   }
 
   get lastRow(): ServiceTaskRow {
-    const { value } = this.orders.flatMap(({ writes }) => writes).at(-1)!
+    return this.rowOf('')
+  }
+
+  rowOf(task: string): ServiceTaskRow {
+    const { value } = this.orders.flatMap(({ writes }) => writes).findLast(({ key }) => key.endsWith(task))!
     return JSON.parse(new TextDecoder().decode(value!)) as ServiceTaskRow
   }
 
@@ -56,7 +63,8 @@ class Node {
 
   run(...events: LocalEvent[]): void {
     const surroundings = { mayJudge: this.#mayJudge, timeoutMsOf, isFollowed: true, contact: () => null,
-      isSaved: () => this.isSaved, unlisted: () => this.unlisted }
+      isSaved: () => this.isSaved, unlisted: () => this.unlisted,
+      occupantOf: (service: string, slot: string) => `${service}/${slot}` === this.remnant ? 'a remnant' : null }
     for (let n = 0; n < 10; n += 1) {
       this.#nowMs += 1000
       this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, events.splice(0)))
@@ -141,4 +149,66 @@ test('a node grants a permit only without a task, to a node that knows the same 
   node.facts.nodes.set('n1', nodeOf('n1'))
   node.run()
   t.is(node.starts, 1, 'it has to ask again')
+})
+
+const withVolume = (name: string, slots: number[], onNodeLoss?: 'wait'): ServiceFact => ({ slots,
+  ...serviceOf(name, slots.length, { onNodeLoss, mounts: [{ type: 'volume', source: 'data', target: '/data' }] }) })
+
+/** Task t1 runs in slot 1 of db, on the volume. It does not exit when it is stopped. */
+function writer(storage?: VolumeFact['storage']): Node {
+  const node = new Node()
+  node.facts.services.set('db', withVolume('db', [1], 'wait'))
+  node.receive({ kind: 'grant' })
+  node.facts.volumes.set('n1/data', { node: 'n1', name: 'data', uses: { 'db/1': 1 }, storage })
+  node.run({ type: 'started', task: 't1', container: 'c', awaitsPorts: false })
+  return node
+}
+
+for (const next of [withVolume('db', [2], 'wait'), withVolume('db2', [1], 'wait')]) {
+  const name = `${next.id}.${next.slots![0]}`
+
+  test(`${name} waits for the task of a removed slot that uses its volume`, t => {
+    const node = writer()
+    node.facts.services.delete('db')
+    node.facts.services.set(next.id, next)
+    node.run()
+    node.receive({ kind: 'grant' })
+    t.is(node.starts, 1)
+    t.is(node.rowOf('t2').error, 'waiting for an earlier task that uses volume "data" to exit')
+    node.remnant = 'db/1'
+    node.run(FAILURE)
+    node.receive({ kind: 'grant' })
+    t.is(node.starts, 1)
+    node.remnant = ''
+    node.run()
+    node.receive({ kind: 'grant' })
+    t.is(node.starts, 2)
+  })
+
+  test(`another node gets no permit for ${name} while such a task uses a shared volume`, t => {
+    for (const [storage, grants] of [['shared', 0], [undefined, 1]] as const) {
+      const node = writer(storage)
+      const claims = [{ task: 'other', service: next.id, slot: String(next.slots![0]) }]
+      node.facts.nodes.set('n1', nodeOf('n1', { availability: 'pause' }))
+      node.receive({ claims })
+      t.is(node.sent('grant').length, 0, 'n1 does not know of the slot yet')
+      node.facts.services.delete('db')
+      node.facts.services.set(next.id, next)
+      node.receive({ claims })
+      t.is(node.sent('grant').length, grants)
+      node.run(FAILURE)
+      node.receive({ claims })
+      t.is(node.sent('grant').length, grants + 1)
+    }
+  })
+}
+
+test('slots and services that exist together share a volume', t => {
+  const node = writer()
+  for (const service of [withVolume('db', [1, 2], 'wait'), withVolume('db2', [1], 'wait')]) {
+    node.facts.services.set(service.id, service)
+    node.run()
+    node.receive({ kind: 'grant' })
+  }
+  t.is(node.starts, 3)
 })

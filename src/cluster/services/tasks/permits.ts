@@ -5,14 +5,20 @@
 // permit. It grants none while it has a process in the slot or is asking for the slot itself, and it stops being the
 // owner, on disk, before it grants one. So there is at most one owner, whichever rows the nodes have seen, and the owner
 // restarts its task without asking again. Of two nodes that ask at once, claims.ts makes one withdraw.
+//
+// A volume outlasts the number of its slot and the name of its service. So the task of a slot that no longer exists also
+// keeps others from the volumes that it has used: on its own node, and on every node if the volume is shared.
 import { createHash } from 'node:crypto'
-import type { NodeFact } from '../facts.ts'
+import type { NodeFact, ServiceFact } from '../facts.ts'
 import type { Word } from '../orders.ts'
+import { isRemovedSlot } from '../placement/former-slots.ts'
 import { shortList } from '../placement/minority.ts'
 import { nodeArgument, removalAdvice } from '../placement/node-removal.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
-import { slotKey } from '../placement/vacancies.ts'
+import { slotKey, slotOfKey } from '../placement/vacancies.ts'
+import { mountedVolumesOn } from '../placement/volume-names.ts'
 import { isExclusive } from '../spec/node-loss.ts'
+import { type VolumeFact, volumeKey } from '../volume-rows.ts'
 import type { OwnTask } from './own-task.ts'
 import type { OwnTasks } from './own-tasks.ts'
 import { type Claim, decodePermit, encodePermit, PERMIT_CLAIMS_MAX, type PermitMessage } from './permit-message.ts'
@@ -76,6 +82,12 @@ export class Permits {
     return isOwner
   }
 
+  /** Why a slot cannot have its volumes on this node yet; null if it can. */
+  whyVolumeIsBusy(step: Step, { service, slot }: SlotPlan): string | null {
+    const [volume] = isExclusive(service) ? this.#busyVolumes(step, service, slot) : []
+    return volume === undefined ? null : `waiting for an earlier task that uses volume "${volume.name}" to exit`
+  }
+
   takeWords(step: Step): Word[] {
     if (this.#outbox.length === 0) return []
     const roster = rosterOf(step)
@@ -91,9 +103,14 @@ export class Permits {
   }
 
   /** An owner first gives up the slot, and grants the next request, when that is saved. */
-  #yields({ facts, isSaved, occupantOf }: Step, { service, slot }: Claim): boolean {
+  #yields(step: Step, { service, slot }: Claim): boolean {
+    const { facts, isSaved, occupantOf } = step
     // Until this node knows of the option, it would start a task without asking.
     if (!isExclusive(facts.services.get(service))) return false
+    // Until it knows of the slot, it does not know which slots that one replaces.
+    if (isRemovedSlot(facts, slotKey(service, slot))) return false
+    const busy = this.#busyVolumes(step, facts.services.get(service)!, slot)
+    if (busy.some(({ storage }) => storage === 'shared')) return false
     const local = this.#own.inSlot(slotKey(service, slot))
     if (local.some(own => this.#isBusy(own)) || (occupantOf?.(service, slot) ?? null) !== null) return false
     const owners = local.filter(({ row }) => row.ownsSlot)
@@ -102,6 +119,18 @@ export class Permits {
       this.#due.mark(own.id)
     }
     return owners.length === 0 && isSaved?.() !== false && local.every(own => !this.#own.facts.get(own.id)?.ownsSlot)
+  }
+
+  /** This node's volumes of a slot on which the task of a removed slot may still have a process. */
+  #busyVolumes({ facts, occupantOf, self }: Step, service: ServiceFact, slot: string): VolumeFact[] {
+    const hasProcess = (key: string): boolean => {
+      const former = slotOfKey(key)
+      return this.#own.inSlot(key).some(own => this.#isBusy(own))
+        || (occupantOf?.(former.service, former.slot) ?? null) !== null
+    }
+    return mountedVolumesOn(service, slot, self)
+      .flatMap(name => facts.volumes.get(volumeKey(this.#node, name)) ?? [])
+      .filter(({ uses }) => Object.keys(uses).some(key => isRemovedSlot(facts, key) && hasProcess(key)))
   }
 
   /** Whether a task is asking for its slot, or may have a process. */

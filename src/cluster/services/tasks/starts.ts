@@ -85,7 +85,7 @@ export class Starts {
 
   #isSlotFree(step: Step, own: OwnTask, plan: SlotPlan): boolean {
     const { now, occupantOf } = step
-    const error = occupantOf?.(own.row.service, own.row.slot) ?? null
+    const error = occupantOf?.(own.row.service, own.row.slot) ?? this.#permits.whyVolumeIsBusy(step, plan)
     if (error === null) return this.#permits.acquire(step, own, plan) && this.#gate.mayStart(step, own)
     own.apply({ type: 'delayed', error }, now)
     this.#due.markAt(own.id, now.nowMs + OCCUPANT_POLL_MS)

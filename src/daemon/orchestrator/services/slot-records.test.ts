@@ -1,7 +1,8 @@
 // What a manager records about the slots of a service when its replicas or its placement change.
 import test from 'ava'
 import { mayHave } from '../../../cluster/secrets/rights.ts'
-import { type ServiceTaskRow, TABLE_NODE_SPEC, TABLE_TASK } from '../../../cluster/services/rows.ts'
+import { tombstoneKey } from '../../../cluster/services/removals.ts'
+import { type ServiceTaskRow, TABLE_NODE_SPEC, TABLE_SERVICE, TABLE_TASK } from '../../../cluster/services/rows.ts'
 import { encodeService, levelOfRow } from '../../../cluster/services/service-codec.ts'
 import { wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
@@ -93,6 +94,74 @@ test('a service with a volume returns to the slot that had its data', async t =>
   start(1, '1')
   start(2, '2')
   t.deepEqual([await scale(2), await scale(1)], ['1 3', '3'])
+})
+
+test('scaling down removes the highest slot while the running version depends on its slots', async t => {
+  const { services, slots } = await web('- 2', { env: ['ID={{.Task.Slot}}'] })
+  await services.replace('web', input({ replicas: 1 }))
+  t.is(slots(), '1')
+})
+
+/** Slot 2 on node2 has outlasted slot 1 on node1, and the service was removed. @param usedMs by slot */
+async function removed(usedMs: readonly [number, number]) {
+  const lab = await web('- 2', DATA)
+  const { put, scale, services, slots } = lab
+  const use = (node: string, uses: Record<string, number>) => put(TABLE_VOLUME, volumeKey(node, 'data'), { uses })
+  for (const [n, atMs] of usedMs.entries()) use(`n${n + 1}`, { [`${WEB}/${n + 1}`]: atMs })
+  await scale(1)
+  await services.remove('web')
+  const create = async (more: Partial<ServiceInput> = {}) => {
+    const { pending } = await services.create(input({ replicas: 1, ...DATA, ...more }))
+    return { slots: slots(), warning: pending.filter(text => text.includes('without its data')).join() }
+  }
+  return { ...lab, create, expire: () => put(TABLE_SERVICE, tombstoneKey(WEB), null), use }
+}
+
+test('a service that is created again resumes its last slot, even if another has started later', async t => {
+  t.deepEqual(await (await removed([NOW, NOW - 1])).create(), { slots: '2', warning: '' })
+})
+
+test('without the tombstone, it resumes the slot whose copy was used last', async t => {
+  for (const [usedMs, slots] of [[[NOW - 1, NOW], '2'], [[NOW, NOW - 1], '1']] as const) {
+    const { create, expire } = await removed(usedMs)
+    expire()
+    t.deepEqual(await create(), { slots, warning: '' })
+  }
+})
+
+test('it also resumes that slot after it was created with no replicas, or with more', async t => {
+  for (const replicas of [0, 2]) {
+    const { create, scale } = await removed([NOW, NOW])
+    await create({ replicas })
+    t.is(await scale(1), '2')
+  }
+})
+
+test('of the slots that were removed together, it resumes one that its constraints permit', async t => {
+  const { put, services, slots } = await web('1 2', DATA)
+  for (const n of [1, 2]) put(TABLE_VOLUME, volumeKey(`n${n}`, 'data'), { uses: { [`${WEB}/${n}`]: NOW - n } })
+  await services.remove('web')
+  const { pending } = await services.create(input({ replicas: 1, ...DATA, constraints: ['node.hostname==node2'] }))
+  t.is(slots(), '2')
+  t.regex(pending.join(), /^warning: if service web is scaled up, slot 1 starts without its data[^;]*$/)
+})
+
+test('a new service without that volume starts with slot 1', async t => {
+  for (const mounts of [[], [{ ...DATA.mounts[0]!, source: 'other' }]]) {
+    t.deepEqual(await (await removed([NOW, NOW])).create({ mounts }), { slots: '1', warning: '' })
+  }
+})
+
+test('a new service that gets an outdated copy is warned', async t => {
+  const warning = 'warning: service web returns to the older copy of volume "data" on node1, without its data on node2'
+  const excluded = await removed([NOW - 1, NOW])
+  t.like(await excluded.create({ constraints: ['node.hostname==node1'] }), { warning })
+  const numbered = await removed([NOW - 1, NOW])
+  t.deepEqual(await numbered.create({ env: ['ID={{.Task.Slot}}'] }),
+    { slots: '1', warning: `${warning}; to use that data, add the constraint node.hostname==node2` })
+  const superseded = await removed([NOW - 2, NOW - 1])
+  superseded.use('n3', { 'other/1': NOW })
+  t.regex((await superseded.create()).warning, /older copy of volume "data" on node2, without its data on node3; /)
 })
 
 test('a service with gaps that starts to use its slot numbers keeps them, with a warning', async t => {

@@ -1,7 +1,9 @@
 // Keeps the volume table true: this node's rows follow its volumes directory, and managers delete those of removed nodes.
 import { isDeepStrictEqual } from 'node:util'
 import { Throttle } from '../../../base/throttle.ts'
-import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
+import type { ClusterFacts } from '../../../cluster/services/facts.ts'
+import { isRemovedSlot } from '../../../cluster/services/placement/former-slots.ts'
+import { slotKey, slotOfKey } from '../../../cluster/services/placement/vacancies.ts'
 import { serviceIdOf, taskKey } from '../../../cluster/services/rows.ts'
 import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
 import { isKept } from '../../../cluster/services/templates.ts'
@@ -30,6 +32,14 @@ function declaredUses(labels: VolumeFacts['labels']): VolumeUses {
   }))
 }
 
+/** When a copy was last used by a slot, or by one of the same service that it has outlasted; -1: never. */
+function rivalUseMs(facts: ClusterFacts, key: string, uses: VolumeUses): number {
+  const prefix = slotKey(slotOfKey(key).service, '')
+  const isOutlasted = (other: string): boolean =>
+    other.startsWith(prefix) && isRemovedSlot(facts, other) && !isRemovedSlot(facts, key)
+  return Math.max(-1, ...Object.keys(uses).filter(other => other === key || isOutlasted(other)).map(other => uses[other]!))
+}
+
 export class VolumePublisher {
   readonly #parts: Parts
   readonly #store: VolumeStore
@@ -54,14 +64,26 @@ export class VolumePublisher {
   follow(link: ClusterLink): void {
     if (link !== this.#link) {
       this.#isListed = false
-      link.records.facts.volumes.watch((_, copy) => {
-        const own = copy?.node === link.nodeId ? undefined : this.#local.get(copy?.name ?? '')
-        if (Object.entries(own?.uses ?? {}).some(([key, atMs]) => (copy!.uses[key] ?? 0) >= atMs))
-          this.#changed(copy!.name)
-      })
+      this.#watchRivals(link)
     }
     this.#link = link
     this.#pass()
+  }
+
+  /** See #outrankingMs(). */
+  #watchRivals({ nodeId, records: { facts } }: ClusterLink): void {
+    facts.volumes.watch((_, copy) => {
+      if (copy === undefined || copy.node === nodeId) return
+      const own = Object.entries(this.#local.get(copy.name)?.uses ?? {})
+      if (own.some(([key, atMs]) => rivalUseMs(facts, key, copy.uses) >= atMs)) this.#changed(copy.name)
+    })
+    facts.services.watch((id, after, before) => {
+      if (after === undefined || before === undefined) return
+      if (after.spec.replicas === before.spec.replicas && isDeepStrictEqual(after.slots, before.slots)) return
+      for (const [name, { uses }] of this.#local) {
+        if (Object.keys(uses).some(key => slotOfKey(key).service === id)) this.#changed(name)
+      }
+    })
   }
 
   #changed(name: string): void {
@@ -155,7 +177,8 @@ export class VolumePublisher {
 
   /**
    * A node that boots while it is cut off restarts its slot, although the slot may have moved, and so uses an outdated
-   * copy last. The copy of the task that keeps running has to be the newest.
+   * copy last. A slot that was scaled away may have started last too. The copy of the task that keeps running has to be
+   * the newest.
    */
   #outrankingMs(name: string, key: string, task: TaskRecord): number {
     const { claim, service } = task
@@ -165,7 +188,7 @@ export class VolumePublisher {
     if (!isRunning || current === undefined || claim === undefined) return 0
     if (claim.generation !== current.generation && !isKept({ ...claim, slot: service!.slot }, current)) return 0
     const others = [...facts.volumesNamed(name).values()].filter(({ node, storage }) => node !== nodeId && !storage)
-    return Math.max(0, ...others.map(({ uses }) => (uses[key] ?? -1) + 1))
+    return Math.max(0, ...others.map(({ uses }) => rivalUseMs(facts, key, uses) + 1))
   }
 
   #ownWrites({ nodeId, records: { facts } }: ClusterLink): Write[] {
