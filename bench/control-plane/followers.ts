@@ -53,7 +53,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     ingress: new Ingress({ ...base, host: absent, reconciler: absent, record: absent, changes }),
     keeper: new SecretKeeper(base),
     services: new Services(base as never),
-    floating: { follow() {} }, volumes: { follow() {} },
+    floating: { follow() {} }, volumes: { follow() {}, followReplica() {} },
   }
   const followers = new Followers(link, [{ follow: () => publisher.publish() },
     ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })], base)

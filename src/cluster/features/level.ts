@@ -86,6 +86,8 @@ export const FEATURES = {
   ingressSubnet: 9,
   /** The messages with which a node reserves a slot before it claims it. */
   reservations: 9,
+  /** A node publishes that the data of a volume is missing, and its slots wait. Below, their tasks fail. */
+  lostVolumes: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -22,6 +22,8 @@ export const volumeRow = z.object({
   uses: volumeUses,
   /** It has no files, and no slot has used it. */
   isBlank: z.boolean().optional(),
+  /** Its directory is gone, although the volume was never removed. */
+  isLost: z.boolean().optional(),
   /** Absent: its data is on the node. 0.2.0 takes every row for such a volume, and so keeps its slots in place. */
   storage: z.enum(STORAGE_KINDS).optional(),
 })
@@ -32,7 +34,12 @@ export type VolumeFact = Readonly<VolumeRow & { name: string; node: string }>
 
 export const volumeKey = (node: string, name: string): string => `${node}/${name}`
 
-export function volumeFactOf(key: string, { isBlank, storage, uses }: VolumeRow): VolumeFact {
+export function volumeFactOf(key: string, { isBlank, isLost, storage, uses }: VolumeRow): VolumeFact {
   const slash = key.indexOf('/')
-  return { node: key.slice(0, slash), name: key.slice(slash + 1), uses, isBlank, storage }
+  return { node: key.slice(0, slash), name: key.slice(slash + 1), uses, isBlank, isLost, storage }
+}
+
+export function lostVolumeText(volume: string, node: string): string {
+  return `the data of volume "${volume}" is missing on ${node}; restore it there with `
+    + `\`tapmesh volume import ${volume} FILE\`, or give it up with \`tapmesh volume rm ${volume}\``
 }

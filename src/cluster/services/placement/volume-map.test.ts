@@ -44,6 +44,7 @@ const refused = taskOf('db.1@n1', 'rejected')
 const ON_N1 = { 'n1/data': {} }
 const DOWN = { isAlive: false }
 const BLANK = { isBlank: true }
+const LOST = { isLost: true }
 const DRAINED = { availability: 'drain' } as const
 const UNFIT = { constraints: ['node.labels.zone!=a'], n1: { labels: { zone: 'a' } } }
 const WAITS =
@@ -106,6 +107,17 @@ const scenes: [name: string, scene: Scene, places: RegExp][] = [
     /^n2$/],
   ['an older copy is no substitute', { volumes: { 'n1/data': used(9, 'old/1'), 'n2/data': used(3, 'old/1') },
     n1: DOWN }, /is on n1/],
+  ['its data is missing', { volumes: { 'n1/data': { ...used(5), ...LOST } } },
+    /^the data of volume "data" is missing on n1; .*`tapmesh volume rm data`$/],
+  ['its data is missing, and another node has a copy', {
+    volumes: { 'n1/data': { ...used(5), ...LOST }, 'n2/data': {} },
+  },
+    /is missing on n1; .* the slot then uses the other copy, on n2$/],
+  ['its data is missing, and its node is down', { volumes: { 'n1/data': LOST }, n1: DOWN }, /is on n1, which is down/],
+  ['the data of the second is missing', { sources: ['a', 'b'], volumes: { 'n1/a': used(5), 'n1/b': LOST } },
+    /^the data of volume "b" is missing/],
+  ['an unused copy is missing, and another is not', { volumes: { 'n1/data': {}, 'n3/data': LOST } }, /^n1$/],
+  ['no replica takes a spare that is missing', { replicas: 2, volumes: { 'n1/data': LOST } }, /^n3 n2$/],
   ['a blank one is no substitute', { volumes: { ...ON_N1, 'n3/data': BLANK } }, /^n1$/],
   ['it was created in advance', { volumes: { 'n1/data': BLANK } }, /^n1$/],
   ['it was created in advance on two nodes', { volumes: { 'n1/data': BLANK, 'n2/data': BLANK } }, /^n2$/],

@@ -1,7 +1,7 @@
 // Chooses a node for a slot among those that its volumes allow (volume-rule.ts), or explains why the slot waits.
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { NodeFact, ServiceFact } from '../facts.ts'
-import type { VolumeFact } from '../volume-rows.ts'
+import { lostVolumeText, type VolumeFact } from '../volume-rows.ts'
 import type { BlockedServices } from './blocked.ts'
 import { homeOf, type SlotState } from './claims.ts'
 import { shortList } from './minority.ts'
@@ -61,13 +61,19 @@ export class VolumeMap {
     // A node without a shared volume would create an empty one of that name.
     const shared = external.filter(copies => copies[0]!.storage === 'shared')
     const isUsable = ({ node }: Home): boolean => lackOn(node, shared) === undefined
-    const spare = this.#takeSpare(service, slot, spares.filter(isUsable))
+    const lost = local.flat().filter(({ isLost }) => isLost === true)
+    const isWhole = ({ node }: Home): boolean => !lost.some(copy => copy.node === node)
+    const spare = this.#takeSpare(service, slot, spares.filter(isUsable).filter(isWhole))
     if (spare !== null) return spare
     if (homes.length === 0) return this.#chooseWith(service, state, moves, external, shared)
     const usable = homes.filter(isUsable)
-    if (usable.length > 0)
-      return (usable.length > 1 ? this.#choose(service, slot, usable) : null)
-        ?? this.#noteCopies(service, slot, local, this.#stayWith(service, usable[0]!), usable)
+    const whole = usable.filter(isWhole)
+    if (whole.length > 0)
+      return (whole.length > 1 ? this.#choose(service, slot, whole) : null)
+        ?? this.#noteCopies(service, slot, local, this.#stayWith(service, whole[0]!), usable)
+    const missing = lost.find(({ node }) => node === usable[0]?.node)
+    if (missing !== undefined)
+      return this.#noteCopies(service, slot, local, this.#waitForData(service, missing), usable)
     const { name, node } = homes[0]!
     return { node: null, reason: `volume "${name}" is on ${this.#nameOf(node)}, which lacks shared volume `
       + `"${lackOn(node, shared)![0]!.name}"; create that volume there` }
@@ -132,6 +138,13 @@ export class VolumeMap {
     return { node: null, reason: `volume "${name}" is on node ${node}, which is not listed; `
       + this.#placement.otherVolumesWarning({ id: node, name: node }, name)
       + `to start elsewhere without its data, run \`tapmesh node rm -f ${node}\`` }
+  }
+
+  /** The commands that end the wait must run on the node. */
+  #waitForData(service: ServiceFact, copy: Home): Choice {
+    const node = this.#nodes.get(copy.node)
+    if (node?.isAlive !== true) return this.#stayWith(service, copy)
+    return { node: null, reason: lostVolumeText(copy.name, node.name) }
   }
 
   /** Among replicas that share a name, a new slot prefers a volume that no other slot has, but does not wait for it. */

@@ -1,5 +1,5 @@
 // The only manager is restored beside a worker: nothing that was removed returns, and nothing finished runs again.
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { addWorker, startTestDaemon, type TestDaemon, untilKeysMayRotate } from '../../../api/server/daemon.test-kit.ts'
@@ -85,6 +85,51 @@ test('a restored node prunes nothing until it has the later changes', async t =>
   await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
   t.deepEqual(await client.pruneVolumes({ all: true }), [])
   t.true(existsSync(file))
+})
+
+for (const [disk, names] of [['a new disk', ['volumes', 'used-volumes']], ['an old copy of its disk', [
+  'volumes',
+]]] as const) {
+  test(`on ${disk}, a service waits for a volume that is newer than the backup`, async t => {
+    const { manager, untilEqual, worker } = await pair(t)
+    const { client, config } = manager
+    const backup = await backUp(manager)
+    await storeData(manager)
+    await untilEqual()
+    await manager.restart(async () => {
+      for (const name of names) rmSync(`${config.paths.state}/${name}`, { recursive: true })
+      rmSync(`${config.paths.state}/used-volumes/data`, { force: true })
+      t.like(await restore(manager, backup), { code: 0 })
+    })
+    await until(() => !isRestored(config.paths.state), 'the end of the restore')
+    await client.updateService('db', { replicas: 1 })
+    const waits = async (node: TestDaemon) =>
+      (await node.client.serviceTasks('db')).some(({ error, state }) =>
+        state === 'pending' && /volume "data" is missing on node1; .*`tapmesh volume rm data`$/.test(error)
+      )
+    await until(() => waits(worker), 'the reason on another node')
+    await manager.restart()
+    await until(() => waits(manager), 'the reason after a restart')
+    t.deepEqual([await client.tasks(), await client.volumes()], [[], []])
+    // A directory that is put back by hand also ends the wait.
+    if (disk === 'a new disk') await client.removeVolume('data')
+    else mkdirSync(`${config.paths.state}/volumes/data/_data`, { recursive: true })
+    await manager.processOf('db.1')
+  })
+}
+
+test('a volume that was removed after the backup does not count as lost', async t => {
+  const { manager, untilEqual } = await pair(t)
+  const { client } = manager
+  await storeData(manager)
+  const backup = await backUp(manager)
+  await client.removeVolume('data')
+  await until(async () => (await client.clusterVolumes(true)).length === 0, 'the end of its row')
+  await untilEqual()
+  await restoreFrom(manager, backup)
+  await until(() => !isRestored(manager.config.paths.state), 'the end of the restore')
+  await client.updateService('db', { replicas: 1 })
+  await t.notThrowsAsync(manager.processOf('db.1'))
 })
 
 test('a node that missed a deploy does not prune the volume of the service', async t => {

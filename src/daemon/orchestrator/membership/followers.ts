@@ -103,6 +103,7 @@ export class Followers {
 
 type Parts = Readonly<Record<'agent' | 'floating' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'subnets'
   | 'volumes', Pick<Follower, 'follow'>> & {
+  volumes: Readonly<{ followReplica(link: ClusterLink): void }>
   /** The networks of this node, and the ports that its load balancer publishes. */
   networks: Input
   published: Input
@@ -117,6 +118,7 @@ export function daemonFollowers(parts: Parts): Follower[] {
     // Before the agent claims slots.
     follower(parts.volumes, ({ nodeId, records }) => [records.removed, where(records.nodes, id => id === nodeId),
       where(records.facts.volumes, key => ownerOf(key) === nodeId || !records.nodes.has(ownerOf(key)))]),
+    follower({ follow: link => parts.volumes.followReplica(link) }),
     follower(parts.agent),
     follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
     follower(parts.ports, () => []),

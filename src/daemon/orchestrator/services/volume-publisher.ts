@@ -1,4 +1,7 @@
 // Keeps the volume table true: this node's rows follow its volumes directory, and managers delete those of removed nodes.
+//
+// After a restore or on a new disk, the cluster knows better than the directory which volumes the node had. So until the
+// node has the cluster's rows, it overwrites none of them, and counts each volume that they list and it lacks as lost.
 import { isDeepStrictEqual } from 'node:util'
 import { Throttle } from '../../../base/throttle.ts'
 import type { ClusterFacts } from '../../../cluster/services/facts.ts'
@@ -18,6 +21,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import { phaseOf } from '../../store/task-phase.ts'
 
 const RETRY_MS = 5000
+const LOST_POLL_MS = 5000
 
 type Parts = Needs<'clock' | 'log' | 'state'>
 
@@ -37,7 +41,8 @@ function rivalUseMs(facts: ClusterFacts, key: string, uses: VolumeUses): number 
   const prefix = slotKey(slotOfKey(key).service, '')
   const isOutlasted = (other: string): boolean =>
     other.startsWith(prefix) && isRemovedSlot(facts, other) && !isRemovedSlot(facts, key)
-  return Math.max(-1, ...Object.keys(uses).filter(other => other === key || isOutlasted(other)).map(other => uses[other]!))
+  return Math.max(-1,
+    ...Object.keys(uses).filter(other => other === key || isOutlasted(other)).map(other => uses[other]!))
 }
 
 export class VolumePublisher {
@@ -47,15 +52,22 @@ export class VolumePublisher {
   readonly #local = new Map<string, VolumeRow>()
   /** Names to read from the disk again. */
   readonly #stale = new Set<string>()
+  readonly #lost = new Set<string>()
   readonly #passes: Throttle
   #link: ClusterLink | null = null
+  #cancelPoll = (): void => {}
   #isListed = false
+  /** Set while the cluster may have rows of this node that it has not seen. `removed`: by a user, in that time. */
+  #recovery: Readonly<{ removed: Set<string>; unwatch: () => void }> | null = null
 
   constructor(parts: Parts, store: VolumeStore) {
     this.#parts = parts
     this.#store = store
     this.#passes = new Throttle(parts.clock, () => this.#pass())
-    store.onChange = name => this.#changed(name)
+    store.onChange = name => {
+      if (this.#recovery !== null && store.find(name) === null && !store.isLost(name)) this.#recovery.removed.add(name)
+      this.#changed(name)
+    }
     parts.state.tasks.watch((_, after, before) => {
       if (after?.state !== before?.state) { for (const name of mountedBy((after ?? before)!)) this.#changed(name) }
     })
@@ -65,9 +77,37 @@ export class VolumePublisher {
     if (link !== this.#link) {
       this.#isListed = false
       this.#watchRivals(link)
+      this.#startRecovery(link)
     }
     this.#link = link
     this.#pass()
+  }
+
+  /** Must be called when the state of this node's tables has changed, before the node claims slots. */
+  followReplica(link: ClusterLink): void {
+    if (this.#recovery !== null && link.replica.may('run tasks')) this.#pass()
+  }
+
+  /** The store learns of each row as it arrives, and so before any task can start. */
+  #startRecovery({ nodeId, records: { facts }, replica }: ClusterLink): void {
+    this.#recovery?.unwatch()
+    this.#recovery = null
+    if (!this.#store.isNewDisk && replica.state !== 'restored') return
+    const unwatch = facts.volumes.watch((_, after, before) => {
+      const { name, node } = (after ?? before)!
+      if (node !== nodeId || this.#recovery?.removed.has(name) === true) return
+      const hadData = after !== undefined && after.storage === undefined && after.isBlank !== true
+      this.#store.expect(name, hadData ? after.uses : undefined)
+      this.#stale.add(name)
+    })
+    this.#recovery = { removed: new Set(), unwatch }
+  }
+
+  #endRecovery(): void {
+    this.#recovery?.unwatch()
+    this.#recovery = null
+    this.#store.saveExpected()
+      .catch(err => this.#parts.log.error({ err }, 'failed to save which volumes are missing'))
   }
 
   /** See #outrankingMs(). */
@@ -93,24 +133,25 @@ export class VolumePublisher {
   }
 
   #pass(): void {
+    this.#cancelPoll()
     const link = this.#link
     if (link === null || link !== this.#parts.state.link) return
     try {
-      if (!this.#isListed) this.#list(link)
+      if (this.#recovery !== null && link.replica.may('run tasks')) this.#endRecovery()
+      if (!this.#isListed) this.#list()
+      for (const name of this.#lost) this.#stale.add(name)
       this.#read()
       const writes = [...this.#ownWrites(link), ...(link.isManager ? removedWrites(link) : [])]
       if (writes.length > 0) link.write(writes)
+      // A user may put a directory back, or mount its disk.
+      if (this.#lost.size > 0) this.#cancelPoll = this.#parts.clock.every(LOST_POLL_MS, () => this.#pass())
     } catch (error) {
       this.#parts.log.error({ err: error }, 'failed to publish the volumes of this node; retrying')
       this.#passes.callIn(RETRY_MS)
     }
   }
 
-  #list({ nodeId, records: { facts } }: ClusterLink): void {
-    const used = [...facts.volumesOn(nodeId).values()]
-      .filter(({ storage, uses }) => storage === undefined && Object.keys(uses).length > 0)
-    this.#store.expect(used.map(({ name, uses }) => [name, uses]))
-      .catch(err => this.#parts.log.error({ err }, 'failed to save which volumes are missing'))
+  #list(): void {
     for (const name of [...this.#local.keys(), ...this.#store.names(), ...this.#store.lostNames()])
       this.#stale.add(name)
     this.#isListed = true
@@ -124,9 +165,13 @@ export class VolumePublisher {
     )
     for (const name of this.#stale) {
       const found = this.#store.find(name)
-      // Its slots stay here and fail. Elsewhere they would start on an empty volume.
-      if (this.#store.isLost(name)) this.#local.set(name, { uses: this.#store.usesOf(name) })
-      else if (found === null || found.isOwn) this.#local.delete(name)
+      this.#lost.delete(name)
+      if (this.#store.isLost(name)) {
+        // Its slots stay here. Elsewhere they would start on an empty volume.
+        const isLost = this.#link!.records.facts.allows('lostVolumes')
+        this.#local.set(name, { uses: this.#store.usesOf(name), ...isLost && { isLost } })
+        this.#lost.add(name)
+      } else if (found === null || found.isOwn) this.#local.delete(name)
       else this.#local.set(name, this.#rowOf(name, found, users.get(name)?.map(({ task }) => task) ?? []))
       this.#stale.delete(name)
     }
@@ -191,14 +236,18 @@ export class VolumePublisher {
     return Math.max(0, ...others.map(({ uses }) => rivalUseMs(facts, key, uses) + 1))
   }
 
-  #ownWrites({ nodeId, records: { facts } }: ClusterLink): Write[] {
+  #ownWrites({ nodeId, records: { facts }, replica }: ClusterLink): Write[] {
+    const mayDelete = (name: string): boolean => this.#recovery?.removed.has(name) ?? true
+    // A node that is joining has no earlier rows, and the others must learn of its volumes soon.
+    const mayWrite = (name: string): boolean =>
+      this.#recovery === null || (replica.state === 'fetching' && !this.#lost.has(name))
     const writes: Write[] = []
     for (const [key, { name }] of facts.volumesOn(nodeId)) {
-      if (!this.#local.has(name)) writes.push({ table: TABLE_VOLUME, key, value: null })
+      if (!this.#local.has(name) && mayDelete(name)) writes.push({ table: TABLE_VOLUME, key, value: null })
     }
     for (const [name, row] of this.#local) {
       const key = volumeKey(nodeId, name)
-      if (isDeepStrictEqual(facts.volumes.get(key), volumeFactOf(key, row))) continue
+      if (!mayWrite(name) || isDeepStrictEqual(facts.volumes.get(key), volumeFactOf(key, row))) continue
       writes.push({ table: TABLE_VOLUME, key, value: encodeRow(row) })
     }
     return writes

@@ -69,6 +69,21 @@ test('several are removed together, and none of them counts as lost', async t =>
   t.deepEqual([store.names(), store.lostNames(), work()], [['kept'], [], []])
 })
 
+for (const isNewDisk of [true, false]) {
+  test(`an expected volume is lost at once, and across restarts once that is saved; new disk: ${isNewDisk}`, async t => {
+    const { state, store } = storeIn(t)
+    if (!isNewDisk) await store.saveExpected()
+    await store.settle('imported', ABOUT, store.prepare(OWNER))
+    for (const name of ['lost', 'imported', 'removed-earlier', 'given-up']) store.expect(name, { 'db/1': 7 })
+    store.expect('removed-earlier', undefined)
+    await store.forget('given-up')
+    t.deepEqual([store.lostNames(), store.isNewDisk], [['lost'], isNewDisk])
+    await store.saveExpected()
+    const next = new VolumeStore(state)
+    t.deepEqual([next.lostNames(), next.usesOf('imported'), next.isNewDisk], [['lost'], { 'db/1': 7 }, false])
+  })
+}
+
 test('a directory created by hand is a volume, if its name is valid', t => {
   const { state, store } = storeIn(t)
   mkdirSync(`${state}/volumes/by-hand/_data`, { recursive: true })

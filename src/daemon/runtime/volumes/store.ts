@@ -100,7 +100,7 @@ export class VolumeStore {
   /** The slots of services that have used a volume. */
   usesOf(name: string): VolumeUses {
     return this.#newUses.get(name) ?? parseJson(readOrEmpty(`${this.#folder}/${name}/${USES}`), volumeUses)
-      ?? parseJson(readOrEmpty(`${this.#used}/${name}`), volumeUses) ?? this.#expected.get(name) ?? {}
+      ?? this.#expected.get(name) ?? parseJson(readOrEmpty(`${this.#used}/${name}`), volumeUses) ?? {}
   }
 
   /** They count at once, and the row that publishes them waits for the disk. */
@@ -120,7 +120,7 @@ export class VolumeStore {
     await this.#disk.lastJob
   }
 
-  /** Whether a service has used the volume, and its directory is gone although the volume was never removed. */
+  /** Whether the volume had data that counts, and its directory is gone although the volume was never removed. */
   isLost(name: string): boolean {
     return VOLUME_NAME.test(name) && this.find(name) === null
       && (this.#expected.has(name) || isThere(`${this.#used}/${name}`))
@@ -131,17 +131,35 @@ export class VolumeStore {
     return [...used].filter(name => this.isLost(name))
   }
 
-  /** On a new disk, only the restored cluster tables know which volumes this node had. Later calls do nothing. */
-  async expect(volumes: Iterable<readonly [name: string, uses: VolumeUses]>): Promise<void> {
-    if (isThere(this.#used) || this.#expected.size > 0) return
-    for (const [name, uses] of volumes) if (this.find(name) === null) this.#expected.set(name, uses)
+  /** Whether this disk has no record of the volumes that the node had, so that only the cluster's tables know them. */
+  get isNewDisk(): boolean {
+    return !isThere(this.#used)
+  }
+
+  /** The cluster's tables list a volume with data on this node. @param uses undefined: they no longer do */
+  expect(name: string, uses: VolumeUses | undefined): void {
+    if (uses === undefined || !VOLUME_NAME.test(name)) this.#expected.delete(name)
+    else this.#expected.set(name, uses)
+  }
+
+  /** Call it once those tables have every change. Afterwards the disk is not new. */
+  async saveExpected(): Promise<void> {
     if (this.#expected.size === 0) return makeDirectory(this.#used, 0o700)
     await this.#disk.run(() => this.#saveExpected())
   }
 
   async #saveExpected(): Promise<void> {
-    const files = [...this.#expected].map(([name, uses]) => ({ name, text: JSON.stringify(uses), mode: 0o600 }))
-    if (files.length > 0 && !isThere(this.#used)) await makeDirectoryWith(this.#used, files)
+    // A volume that was imported meanwhile takes the place of the lost one.
+    const marked = [...this.#expected].filter(([name, uses]) => {
+      const found = this.find(name)
+      return found === null || (found.options === undefined && Object.keys(uses).length > 0)
+    })
+    if (this.isNewDisk) {
+      await makeDirectoryWith(this.#used, marked.map(([name, uses]) => ({ name, text: JSON.stringify(uses), mode: 0o600 })))
+    } else if (marked.length > 0) {
+      for (const [name, uses] of marked) await this.#writeMark(name, uses)
+      await syncPath(this.#used)
+    }
     this.#expected.clear()
   }
 
@@ -162,8 +180,13 @@ export class VolumeStore {
   }
 
   async #markUsed(name: string, uses: VolumeUses): Promise<void> {
-    await this.#saveExpected()
+    // The directory must not appear without the others, or their loss would go unnoticed after a crash.
+    if (this.isNewDisk && this.#expected.size > 0) return void this.#expected.set(name, uses)
     makeDirectory(this.#used, 0o700)
+    await this.#writeMark(name, uses)
+  }
+
+  async #writeMark(name: string, uses: VolumeUses): Promise<void> {
     // The usual temporary name, NAME.new, could be that of another volume.
     await saveFile(this.#used, { name: '.next', text: JSON.stringify(uses), mode: 0o600 })
     renameSync(`${this.#used}/.next`, `${this.#used}/${name}`)

@@ -9,7 +9,7 @@ import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/spec/mounts.ts'
 import type { VolumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { STORAGE_LABEL, storageOf, storageProblem, withoutStorage } from '../../../cluster/services/spec/volume-storage.ts'
-import { volumeKey } from '../../../cluster/services/volume-rows.ts'
+import { lostVolumeText, volumeKey } from '../../../cluster/services/volume-rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-phase.ts'
@@ -134,10 +134,7 @@ export class Volumes {
     for (const name of names) this.#checkNoTransfer(name)
     const needed = mounts.filter(({ labels }) => labels?.[STORAGE_LABEL] !== 'disposable')
     const lost = volumesOf({ mounts: needed }).find(name => this.store.isLost(name))
-    if (lost !== undefined) {
-      throw new NotFoundError(`the data of volume "${lost}" is missing on ${this.#parts.config.node.name}; restore it `
-        + `there with \`tapmesh volume import ${lost} FILE\`, or give it up with \`tapmesh volume rm ${lost}\``, { name: lost })
-    }
+    if (lost !== undefined) throw new NotFoundError(lostVolumeText(lost, this.#parts.config.node.name), { name: lost })
     this.#reserved.add(names)
     return () => void this.#reserved.delete(names)
   }
