@@ -33,6 +33,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   '!start': { pauseMs: 7000, isPossible: host => !host.isUp, run: host => host.start() },
   '!stop': { isPossible: host => host.isUp, run: host => host.stop() },
   '!power-off': { isPossible: () => true, run: host => host.powerOff() },
+  // The other nodes must know of its volumes.
+  '!new-disk': { isPossible: (_, cluster) => cluster.isWhole && cluster.informed.length > 1,
+    run: host => host.replaceDisk() },
   '!wait': { pauseMs: 0, isPossible: () => true, run: (_, [seconds]) => delay(1000 * Number(seconds)) },
   /** FILE WORD… */
   '!write': {

@@ -1,5 +1,5 @@
 // One host of a simulated cluster: its disk, its daemon on the fake kernel, and the processes of its tasks.
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { pino } from 'pino'
 import { systemClock } from '../../base/clock.ts'
 import { type Config, parseConfig } from '../../daemon/common/config.ts'
@@ -109,5 +109,12 @@ export class Host {
   async powerOff(): Promise<void> {
     await this.stop()
     for (const one of this.processes) one.signal('SIGKILL')
+  }
+
+  async replaceDisk(): Promise<void> {
+    await this.powerOff()
+    const { state } = this.config.paths
+    for (const name of readdirSync(state)) rmSync(`${state}/${name}`, { recursive: true })
+    this.isCurrent = false
   }
 }

@@ -1,6 +1,6 @@
 // Random operator commands on whole daemons: no data disappears, and no task starts without its data, unless that very
 // command announced it. history.test-kit.ts lists the variables that choose other histories.
-import { readFileSync, rmSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import test from 'ava'
 import { sized } from '../../base/sizes.test-kit.ts'
 import { journalPath } from './application.test-kit.ts'
@@ -10,6 +10,7 @@ import { Operator } from './operator.test-kit.ts'
 import { VolumeChecker } from './volume-checker.test-kit.ts'
 
 const VOLUMES = { Cluster, checkers: [VolumeChecker] }
+const HISTORIES = new URL('volume-histories/', import.meta.url)
 const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(3, 12))
 const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 20)
 
@@ -21,6 +22,11 @@ if (REPLAY !== undefined) {
     test.serial(`volumes keep their data with seed ${seed}`, t =>
       checkHistory(t, VOLUMES, seed, cluster => new Operator(cluster, seed).steps(MOVES)))
   }
+}
+
+for (const name of readdirSync(HISTORIES)) {
+  test.serial(`volumes keep their data in the history ${name}`, t =>
+    checkHistory(t, VOLUMES, 1, () => stepsIn(readFileSync(new URL(name, HISTORIES), 'utf8'))))
 }
 
 test.serial('the checker notices data that disappears, and a task that starts without it', async t => {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { ServiceView } from '../client.ts'
-import { journalOf } from './application.test-kit.ts'
+import { journalOf, LARGE_VOLUME, SHUTDOWN_MS, volumesOf } from './application.test-kit.ts'
 import type { Cluster } from './cluster.test-kit.ts'
 import { meets, parseConstraint } from './constraints.test-kit.ts'
 import type { Host } from './host.test-kit.ts'
@@ -21,6 +21,8 @@ const mount = (source: string, target = 'data'): string => `type=volume,src=${so
 export class Operator {
   readonly cluster: Cluster
   readonly #random: Random32
+  /** Oldest first. A backup is valid while its host keeps that node ID. */
+  readonly #backups: { file: string; nodeId: string }[] = []
 
   constructor(cluster: Cluster, seed: number) {
     this.cluster = cluster
@@ -62,6 +64,18 @@ export class Operator {
     return managers.length === 0 ? [] : [`${this.oneOf(managers).name}: ${command}`]
   }
 
+  backUp({ id, name }: Host): string {
+    const file = `${name}-${this.#backups.length + 1}.tar.gz`
+    this.#backups.push({ file, nodeId: id })
+    return `${name}: backup ${file}`
+  }
+
+  /** Of any age; undefined if the host has none. */
+  backupOf({ id }: Host): string | undefined {
+    const valid = this.#backups.filter(({ file, nodeId }) => nodeId === id && existsSync(this.cluster.pathOf(file)))
+    return this.oneOf(valid)?.file
+  }
+
   /** Each history favors other moves, which reaches states that an even mix rarely does. */
   *steps(moves: number): Steps {
     const favored = Object.values(MOVES).flatMap(([weight, move]) =>
@@ -85,7 +99,7 @@ function* setUp(operator: Operator): Steps {
   for (const { name } of [first!, ...others]) {
     if (operator.chance(70)) yield* operator.manage(`node update --label-add disk=ssd ${name}`)
   }
-  for (const { name } of operator.cluster.managers) yield `${name}: backup ${name}.tar.gz`
+  for (const host of operator.cluster.managers) yield operator.backUp(host)
   yield* create(operator)
   yield* editStack(operator)
 }
@@ -187,19 +201,63 @@ function* startAll(operator: Operator): Steps {
 }
 
 function* backUp(operator: Operator): Steps {
-  for (const { name } of operator.cluster.managers) if (operator.chance(50)) yield `${name}: backup ${name}.tar.gz`
+  for (const host of operator.cluster.managers) if (operator.chance(50)) yield operator.backUp(host)
 }
 
 /** Often during an outage of the other nodes, so that the restored node is alone with its old state. */
 function* restore(operator: Operator): Steps {
   const { cluster } = operator
   const host = operator.host()
-  if (!existsSync(cluster.pathOf(`${host.name}.tar.gz`))) return
+  const backup = operator.backupOf(host)
+  if (backup === undefined) return
   if (operator.chance(50)) yield* scale(operator)
   yield* takeDown(operator, [host, ...operator.chance(60) ? cluster.hosts.filter(other => other !== host) : []])
-  yield `${host.name}: restore ${host.name}.tar.gz`
+  yield `${host.name}: restore ${backup}`
   yield `${host.name}: !start`
   if (operator.chance(60)) yield* prune(operator, host)
+}
+
+/** The backup may be older than the volumes that the host loses. */
+function* restoreOnNewDisk(operator: Operator): Steps {
+  yield* startAll(operator)
+  const host = operator.host()
+  const backup = operator.backupOf(host)
+  if (backup === undefined || operator.cluster.nodeOf(host) === undefined) return
+  const lost = VOLUMES.filter(volume => journalOf(host, volume).length > 0)
+  yield `${host.name}: !new-disk`
+  if (host.isUp) return
+  if (operator.chance(50)) yield `node1: !wait ${OUTAGE_SECONDS}`
+  yield `${host.name}: restore ${backup}`
+  yield `${host.name}: !start`
+  if (operator.chance(30)) yield* [`${host.name}: !power-off`, `${host.name}: !start`]
+  for (const volume of lost) if (operator.chance(70)) yield `${host.name}: volume rm ${volume}`
+}
+
+/** Scales a single writer down to any of its slots, and creates it again, often while its task is still stopping. */
+function* recreateWithGap(operator: Operator): Steps {
+  yield* startAll(operator)
+  const create = (name: string, ...options: string[]): Steps =>
+    operator.manage(['service create -d --name', name, '--on-node-loss wait --mount', mount(LARGE_VOLUME), ...options,
+      '-- sleep 600'].join(' '))
+  const settle = `node1: !wait ${2 * SHUTDOWN_MS / 1000}`
+  if (!operator.cluster.isWhole) return
+  yield* create('log', '--replicas 2 --replicas-max-per-node 1')
+  yield settle
+  const writers = operator.cluster.hosts.filter(host =>
+    host.processes.some(task => volumesOf(task).includes(LARGE_VOLUME))
+  )
+  let name = 'log'
+  if (writers.length === 2) {
+    const pin = `node.hostname==${operator.oneOf(writers).name}`
+    yield* operator.manage(`service update -d --replicas 1 --constraint-add ${pin} log`)
+    yield settle
+    yield* operator.manage('service rm log')
+    if (operator.chance(30)) yield settle
+    name = operator.oneOf(['log', 'log', 'log2'])
+    yield* create(name, ...operator.chance(50) ? [`--constraint ${pin}`] : [])
+  }
+  yield* operator.manage(`service rm ${name}`)
+  yield settle
 }
 
 function* forceNewCluster(operator: Operator): Steps {
@@ -269,6 +327,8 @@ const MOVES: Readonly<Record<string, readonly [weight: number, move: Move]>> = {
   takeDown: [2, takeDown],
   backUp: [1, backUp],
   restore: [3, restore],
+  restoreOnNewDisk: [2, restoreOnNewDisk],
+  recreateWithGap: [2, recreateWithGap],
   forceNewCluster: [1, forceNewCluster],
   removeNode: [1, removeNode],
   rejoin: [2, rejoin],

@@ -1,5 +1,5 @@
 // What a user may expect of volumes. It judges only by the commands, their output, the lists of nodes and services, and
-// the files that tasks find. It assumes that one slot at a time mounts a volume of a given name.
+// the files that tasks find. While several slots mount a volume of one name, no copy is the newest.
 import { type FakeProcess, startListeners } from '../../daemon/fake-kernel/processes.test-kit.ts'
 import type { ServiceView } from '../client.ts'
 import { journalOf, runApplication, type Start, volumesOf } from './application.test-kit.ts'
@@ -10,6 +10,9 @@ import type { Host } from './host.test-kit.ts'
 
 const SERVICE_CHANGE = /^(?:service (?:create|update|rollback)|stack deploy) /
 const NODE_CHANGE = /^(?:node (?:update|promote|demote) |init --force-new-cluster)/
+
+/** This warning implies that the slot keeps its newest data. */
+const OFFERS_OTHER_COPY = /to use the copy on .* instead/
 
 /** The newest data of a volume. */
 type Newest = {
@@ -41,6 +44,10 @@ export class VolumeChecker implements Checker {
   readonly #newest = new Map<string, Newest>()
   /** The last entry of each copy, by host and volume. */
   readonly #copies = new Map<string, Start>()
+  /** The copies that were lost with a disk, by host and volume, until a command gives them up. */
+  readonly #lost = new Set<string>()
+  /** The lost volumes that `doctor` has reported. */
+  readonly #diagnosed = new Set<string>()
   /** They are judged after the step, when its output is known. */
   readonly #starts: Start[] = []
   /** The slots that were in violation after the previous step. They are not waited for again. */
@@ -62,8 +69,10 @@ export class VolumeChecker implements Checker {
   async check(outcome: Outcome, note: (line: string) => void): Promise<string[]> {
     for (const [volume, newest] of this.#newest) {
       newest.isGivenUp ||= this.#givesUp(outcome, volume, newest)
-      newest.mayGoBack ||= SERVICE_CHANGE.test(outcome.words.join(' ')) && names(outcome.output, volume)
+      newest.mayGoBack ||= SERVICE_CHANGE.test(outcome.words.join(' '))
+        && outcome.output.split('\n').some(line => names(line, volume) && !OFFERS_OTHER_COPY.test(line))
     }
+    this.#followSharing()
     const violations = [...this.#checkCopies(outcome), ...this.#checkAnnouncement(outcome)]
     let waiting: string[] = []
     await this.#cluster.eventually(async () => {
@@ -79,6 +88,23 @@ export class VolumeChecker implements Checker {
 
   #slots(least = 0): Slot[] {
     return this.#cluster.view.services.flatMap(service => slotsOf(service, least))
+  }
+
+  #isShared(volume: string): boolean {
+    return this.#slots().filter(({ volumes }) => volumes.includes(volume)).length > 1
+  }
+
+  /** After scaling down, the copy of the slot that stays is the newest. */
+  #followSharing(): void {
+    for (const volume of new Set(this.#slots().flatMap(({ volumes }) => volumes))) {
+      if (this.#isShared(volume)) this.#newest.delete(volume)
+      if (this.#isShared(volume) || this.#newest.has(volume)) continue
+      const writers = this.#cluster.hosts.filter(host => host.processes.some(task => volumesOf(task).includes(volume)))
+      const start = writers.length === 1 ? this.#copies.get(`${writers[0]!.name} ${volume}`) : undefined
+      if (start !== undefined) {
+        this.#newest.set(volume, { host: start.host, entry: start.entry, isGivenUp: false, mayGoBack: false })
+      }
+    }
   }
 
   #givesUp(outcome: Outcome, volume: string, { host }: Newest): boolean {
@@ -99,9 +125,17 @@ export class VolumeChecker implements Checker {
 
   /** No data disappears, not even that of an older copy. */
   *#checkCopies(outcome: Outcome): Iterable<string> {
+    for (const key of this.#lost) {
+      const [name, volume] = key.split(' ')
+      if (this.#deletes(outcome, this.#cluster.hostNamed(name!), volume!)) this.#lost.delete(key)
+    }
     for (const [key, { entry, host, volume }] of this.#copies) {
       if (journalOf(host, volume).includes(entry)) continue
       this.#copies.delete(key)
+      if (outcome.words[0] === '!new-disk' && outcome.host === host) {
+        this.#lost.add(key)
+        continue
+      }
       const user = this.#slots(1).find(({ volumes }) => volumes.includes(volume))
       if (!this.#deletes(outcome, host, volume)) yield `data lost: ${volume} on ${host.name} is gone`
       else if (outcome.words[1] === 'prune' && user !== undefined && this.#cluster.nodeOf(host) !== undefined) {
@@ -128,12 +162,17 @@ export class VolumeChecker implements Checker {
 
   /** A task starts on the newest data, unless that was given up. */
   #checkStart(start: Start, note: (line: string) => void): string[] {
-    const { entry, found, host, volume, wasCurrent } = start
+    const { entry, found, host, isSecond, volume, wasCurrent } = start
     const newest = this.#newest.get(volume)
     const isNewest = newest !== undefined && found.includes(newest.entry)
     const state = isNewest ? 'the newest data' : found.length === 0 ? 'an empty volume' : 'an older copy'
     note(`a task starts on ${host.name} with ${state} of ${volume}`)
     this.#copies.set(`${host.name} ${volume}`, start)
+    if (this.#isShared(volume)) return []
+    const isExclusive = this.#slots().some(({ service, volumes }) =>
+      volumes.includes(volume) && service.spec.task.onNodeLoss === 'wait'
+    )
+    if (isSecond && isExclusive) return [`two writers: a task started on ${host.name} while another had ${volume}`]
     const isAllowed = newest === undefined || isNewest || newest.isGivenUp || (found.length > 0 && newest.mayGoBack)
     const kind = found.length === 0 ? 'empty start' : wasCurrent ? 'older copy' : 'stale restart'
     // What a node writes before it learns that its slot has moved must not displace the slot's data.
@@ -152,7 +191,7 @@ export class VolumeChecker implements Checker {
   /** While all nodes are up, a slot runs if it can, and otherwise names the volume that it waits for. */
   async #checkSlot({ name, service, volumes }: Slot): Promise<string[]> {
     const cluster = this.#cluster
-    if (!cluster.isWhole || volumes.some(volume => this.#runsOnNewest(volume))) return []
+    if (!cluster.isWhole || volumes.some(volume => this.#runsOnNewest(volume) || this.#isShared(volume))) return []
     const kept = volumes.filter(volume => this.#newest.get(volume)?.isGivenUp === false)
     const homes = [...new Set(kept.map(volume => cluster.nodeOf(this.#newest.get(volume)!.host)))]
     if (homes.includes(undefined)) return []
@@ -166,8 +205,21 @@ export class VolumeChecker implements Checker {
     const { stdout } = await cluster.informed[0]!.tapmesh(['service', 'ps', '--no-trunc', '--format',
       '{{.Name}} {{.Node}} {{.Error}}', service.name])
     const shown = stdout.split('\n').find(line => line.startsWith(`${name} `)) ?? `${name} is not listed`
+    const [, lost, node] = /volume "(\S+)" is missing on (\w+);.*`tapmesh volume rm \1`/.exec(shown) ?? []
+    if (this.#lost.has(`${node} ${lost}`)) return this.#checkDoctor(service, lost!)
     if (isDue) return [`not running: ${shown}`]
     return volumes.some(volume => names(shown, volume)) ? [] : [`wait not explained: ${shown}`]
+  }
+
+  async #checkDoctor({ name }: ServiceView, lost: string): Promise<string[]> {
+    const [manager] = this.#cluster.managers
+    if (manager === undefined || this.#diagnosed.has(lost)) return []
+    const { checks } = await manager.client.doctor()
+    const isNamed = checks.some(({ findings }) =>
+      findings.some(({ text }) => text.includes(`tapmesh volume rm ${lost}`))
+    )
+    if (isNamed) this.#diagnosed.add(lost)
+    return isNamed ? [] : [`loss not diagnosed: doctor does not report that ${name} waits for ${lost}`]
   }
 
   /** A warning no longer counts once the slot runs on that data again, on a node that fits. */
