@@ -11,6 +11,7 @@ import type { Row } from '../../../cluster/tables/rows.ts'
 import { removedKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { announcedNotice } from './announced-ring.ts'
 import { isPresent } from './show.ts'
+import { getsKeys, type KeyHistory, knowsRemovals } from './trust-decisions.ts'
 import type { TrustParts } from './trust-parts.ts'
 
 /** For a node that gossip reaches, and that can therefore lack only the latest. */
@@ -41,17 +42,21 @@ export class KeyHandout {
     this.#confirmed.add(nodeId)
   }
 
-  /** False if the keys are newer than a lost or restored cluster.db. Each removal raises their epoch by one or more. */
   get knowsRemovals(): boolean {
+    return knowsRemovals(this.#history)
+  }
+
+  get #history(): KeyHistory {
     const { cluster: { node, replica: { state } }, identity: { current: { ring } }, revocations } = this.#parts
-    if ((state !== 'fetching' && state !== 'restored') || ring.epoch <= revocations.removedMembers + 1) return true
-    return state === 'restored' && ring.epoch <= (announcedNotice(node.tables)?.epoch ?? 0)
+    const announcedEpoch = announcedNotice(node.tables)?.epoch ?? 0
+    return { state, epoch: ring.epoch, announcedEpoch, removedMembers: revocations.removedMembers }
   }
 
   /** For a client that is not known to be removed. */
   refusal({ address: host, nodeId, nodeName }: Member): Refused | null {
     const { cluster: { address: { port } }, identity: { current } } = this.#parts
-    if (this.knowsRemovals || this.#isPresent(nodeId) || this.#confirmed.has(nodeId)) return null
+    const client = { isPresent: this.#isPresent(nodeId), isConfirmed: this.#confirmed.has(nodeId) }
+    if (getsKeys(client, this.#history)) return null
     const self = current.certificate.nodeName
     return refuse('not-admitted', `${self} has lost the list of removed nodes, and withholds the gossip keys; start a `
       + `node that has the cluster state, or, if ${nodeName} was not removed, run on ${self}: `

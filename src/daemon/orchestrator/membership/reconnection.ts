@@ -2,7 +2,6 @@
 // other over mutual TLS, which needs only the CA, and they compare their keys. The outdated one then fetches the newer
 // keys, from a manager that the other names if necessary. Keys are never pushed, so their holder always checks access.
 import { putLast } from '../../../base/lru.ts'
-import { BACKDATE_MS } from '../../../cluster/identity/ca.ts'
 import { type NodeCertificate, validityFault } from '../../../cluster/identity/certificates.ts'
 import { compareNotices, noticeOf } from '../../../cluster/identity/keyring.ts'
 import { formatMeshAddress, type MeshAddress, sameAddress, type Target } from '../../../cluster/mesh/address.ts'
@@ -14,6 +13,7 @@ import { meshAddressOf } from '../../store/records/addresses.ts'
 import type { CertificateRenewal } from './certificate-renewal.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { isPresent } from './show.ts'
+import { countsAsManager, erasesState, type KeyOrder, planMeeting } from './trust-decisions.ts'
 import type { TrustParts } from './trust-parts.ts'
 
 /** Between two calls to one address. */
@@ -29,8 +29,7 @@ export type Comparison = Readonly<{
   peer: NodeCertificate
   /** What the peer advertises now. An older release reports neither this nor its keys. */
   address?: MeshAddress | undefined
-  /** Those of the peer. */
-  keys: 'equal' | 'newer' | 'older' | 'unknown'
+  keys: KeyOrder
 }>
 
 type Parts = TrustParts & Readonly<{
@@ -136,26 +135,25 @@ export class Reconnection {
       throw new RpcError('not-admitted', `${peer.nodeName} was removed from the cluster; specify another node`)
     }
     const isValid = (certificate: NodeCertificate): boolean => validityFault(certificate, clock.wallMs()) === null
-    const isManager = isValid(peer) && this.#isManager(peer)
-    let mayGossip = false
+    const isPeerManager = countsAsManager(peer, cluster.records.roles.get(peer.nodeId)?.retiredAt, clock.wallMs())
     try {
       const comparison = await this.#compare(line, true)
-      if (peer.nodeId === this.#nodeId) return { comparison, mayGossip }
-      mayGossip = comparison.keys === 'equal'
-      if (!isValid(identity.current.certificate)) {
-        if (isManager) await renewal.renewIfDue(line)
-      } else if (comparison.keys === 'newer' || comparison.keys === 'unknown') {
-        if (isManager) await keys.fetch(line)
-        else if (cluster.isManager && isValid(peer)) await keys.fetchAnnounced(line)
-        mayGossip = isManager || cluster.isManager || comparison.keys === 'unknown'
-        if (isManager) this.#refusal = null
+      if (peer.nodeId === this.#nodeId) return { comparison, mayGossip: false }
+      const { mayGossip, request } = planMeeting({ keys: comparison.keys, isManager: cluster.isManager, isPeerManager,
+        isCertificateValid: isValid(identity.current.certificate), isPeerCertificateValid: isValid(peer) })
+      if (request === 'certificate') await renewal.renewIfDue(line)
+      if (request === 'announced keys') await keys.fetchAnnounced(line)
+      if (request === 'keys') {
+        await keys.fetch(line)
+        this.#refusal = null
       }
-      if (comparison.keys !== 'equal' && !isManager) this.#callSome('suggested', hello.managers)
+      if (comparison.keys !== 'equal' && !isPeerManager) this.#callSome('suggested', hello.managers)
       return { comparison, mayGossip }
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
       if (error.reason === 'not-admitted') this.#refusal = error.message
-      if (error.reason === 'removed-member' && isManager && this.#mayRemove(peer)) this.#parts.onRemoved(peer.nodeName)
+      if (error.reason === 'removed-member' && this.#erasesState(peer, isPeerManager))
+        this.#parts.onRemoved(peer.nodeName)
       else this.#callSome('suggested', hello.managers)
       throw error
     }
@@ -199,21 +197,15 @@ export class Reconnection {
     return this.#parts.cluster.managers().some(({ id }) => present.has(id))
   }
 
-  /** This node's rows may be old, so a certificate from after a demotion counts. */
-  #isManager({ nodeId, notBeforeMs, role }: NodeCertificate): boolean {
-    return role === 'manager'
-      && notBeforeMs + BACKDATE_MS > (this.#parts.cluster.records.roles.get(nodeId)?.retiredAt ?? 0)
-  }
-
-  /**
-   * A removal erases this node's cluster state. Deposed or removed managers may have removed it on their side, and may
-   * have promoted others. So an unknown manager counts only for a worker without one: a manager may have the last copy.
-   */
-  #mayRemove({ nodeId }: NodeCertificate): boolean {
+  #erasesState({ nodeId }: NodeCertificate, isPeerManager: boolean): boolean {
     const { cluster } = this.#parts
-    if (cluster.managers(true).some(({ id }) => id === nodeId)) return true
-    if (cluster.steppingDown(true).some(({ id }) => id !== this.#nodeId)) return false
-    return !cluster.isManager && !this.#hasManager()
+    return erasesState({
+      isPeerManager,
+      isPeerListed: cluster.managers(true).some(({ id }) => id === nodeId),
+      isOtherSteppingDown: cluster.steppingDown(true).some(({ id }) => id !== this.#nodeId),
+      isManager: cluster.isManager,
+      hasManager: this.#hasManager(),
+    })
   }
 
   /** A node reaches itself if it has taken over the address of another. */
