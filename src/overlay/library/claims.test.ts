@@ -6,6 +6,7 @@ import { WatchedMap } from '../../base/watched-map.ts'
 import { VALUE_OCTETS_MAX } from '../../cluster/tables/rows.ts'
 import { type Claim, claimOf, claimWrite, rowProblem } from './claims.ts'
 import { Directory } from './directory.ts'
+import { nodeIdOf } from './engines.ts'
 import { parseSettings, VIP_BACKENDS_MAX } from './options.ts'
 
 const SUBNET = parsePrefix('10.9.0.0/24')
@@ -43,7 +44,7 @@ function makeDirectory() {
     return { endpoints: new Map(endpoints), vips: new Map(vips), remotes: new Map(forwarding.remotes),
       services: new Map(forwarding.services) }
   }
-  return { conflicts, update }
+  return { conflicts, directory, update }
 }
 
 function resolve(claims: readonly Claim[]) {
@@ -73,6 +74,33 @@ test('a backend on a doubtful host is marked', t => {
   update([[endpoint('a', '10.9.0.5', 1), true], [vip('a', 1, ['10.9.0.5']), true]])
   t.deepEqual(update([], 'a').services.get('10.9.0.100').backends, [{ address: '10.9.0.5', weight: 1,
     isDoubtful: true }])
+})
+
+test('a VIP follows a backend that comes, loses its address and goes after the VIP was set', t => {
+  const { update } = makeDirectory()
+  const [own, older] = [endpoint('a', '10.9.0.5', 2), endpoint('b', '10.9.0.5', 1)]
+  const backendsAfter = (claim: Claim, isShown: boolean): number =>
+    update([[claim, isShown]]).services.get('10.9.0.100').backends.length
+  t.is(backendsAfter(vip('a', 1, ['10.9.0.5']), true), 0)
+  t.is(backendsAfter(own, true), 1)
+  t.is(backendsAfter(older, true), 0)
+  t.is(backendsAfter(older, false), 1)
+  t.is(backendsAfter(own, false), 0)
+})
+
+test('a namespace has no port while an older claim has its address', t => {
+  const { directory, update } = makeDirectory()
+  const ports = new WatchedMap<any, number>()
+  const portsAfter = (claim: Claim, isShown: boolean, netns = 'web'): number[] => {
+    update([[claim, isShown]])
+    directory.writePortsTo({ ports }, [{ portId: 7, port: { address: '10.9.0.5', netns } as never }])
+    return [...ports.keys()]
+  }
+  const [own, older] = [endpoint(nodeIdOf(SETTINGS), '10.9.0.5', 2), endpoint('a', '10.9.0.5', 1)]
+  t.deepEqual(portsAfter(own, true), [7])
+  t.deepEqual(portsAfter(older, true), [])
+  t.deepEqual(portsAfter(older, false), [7])
+  t.deepEqual(portsAfter(own, true, 'other'), [], 'the claim is that of another namespace')
 })
 
 test('the oldest claim wins and the lower node breaks a tie, in any order of arrival', t => {

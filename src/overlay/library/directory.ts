@@ -7,9 +7,9 @@ import { MultiMap } from '../../base/multi-map.ts'
 import { drain, WatchedMap } from '../../base/watched-map.ts'
 import type { Change } from '../../cluster/tables/events.ts'
 import type { Forwarding } from '../forwarding/forwarding.ts'
-import type { Remote, VirtualService } from '../forwarding/values.ts'
+import type { Port, Remote, VirtualService } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
-import { type Claim, claimOf, CLAIMS, type Conflict, ranked, resolveAddress } from './claims.ts'
+import { type Claim, claimKey, claimOf, CLAIMS, type Conflict, ranked, resolveAddress } from './claims.ts'
 import { nodeIdOf } from './engines.ts'
 import type { Settings } from './options.ts'
 import type { Endpoint, OverlayEvent, Peer, Vip } from './types.ts'
@@ -107,6 +107,16 @@ export class Directory {
     }
   }
 
+  /** A namespace that has lost its address to an older claim keeps its TAP, but has no port until that claim ends. */
+  writePortsTo({ ports }: Pick<Forwarding, 'ports'>,
+    attached: Iterable<Readonly<{ portId: number; port: Port }>>): void {
+    const active = [...attached].filter(({ port }) => {
+      const endpoint = this.endpoints.get(claimKey(this.#node, port.address))
+      return endpoint?.state === 'active' && endpoint.namespace === port.netns
+    })
+    replace(ports, new Map(active.map(({ port, portId }) => [portId, port])))
+  }
+
   /** A remote's VTEP is the address at which its host gossips, so no row can direct frames to another machine. */
   #remoteAt(address: string): Remote | undefined {
     const host = this.#endpointHost(address)
@@ -137,7 +147,7 @@ export class Directory {
 }
 
 /** Replaces the entries at `keys`, by default all, with `wanted`. Watchers see only those that differ. */
-export function replace<V, K>(map: WatchedMap<V, K>, wanted: ReadonlyMap<K, V>, keys: Iterable<K> = map.keys()): void {
+function replace<V, K>(map: WatchedMap<V, K>, wanted: ReadonlyMap<K, V>, keys: Iterable<K> = map.keys()): void {
   for (const key of keys) if (!wanted.has(key)) map.delete(key)
   for (const [key, value] of wanted) put(map, key, value)
 }

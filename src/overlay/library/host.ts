@@ -17,8 +17,8 @@ import type { Port } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
 import type { Tunnel } from '../workers/tunnel.ts'
 import { type Attachment, makeAttachment } from './attachment.ts'
-import { claimKey, type ClaimValue, claimWrite, isShared } from './claims.ts'
-import { Directory, NETWORK, replace } from './directory.ts'
+import { type ClaimValue, claimWrite, isShared } from './claims.ts'
+import { Directory, NETWORK } from './directory.ts'
 import { checkPrivileges, findUnderlay, makeCallbackLog, nodeIdOf, openGossip, openTunnel,
   overlayMtu } from './engines.ts'
 import { ATTACH_OPTIONS, checkAssignable, checkNamespaceName, gatewayOf, JOIN_OPTIONS, parseOptions, parseSeeds,
@@ -294,13 +294,7 @@ export class OverlayHost implements Overlay {
     const directory = this.#directory
     directory.follow(this.#gossip)
     directory.writeTo(this.#forwarding)
-    // A namespace that has lost its address to an older claim keeps its TAP, but has no port until that claim ends.
-    const active = [...this.#attached.values()]
-      .filter(({ port }) => {
-        const endpoint = directory.endpoints.get(claimKey(this.#node, port.address))
-        return endpoint?.state === 'active' && endpoint.namespace === port.netns
-      })
-    replace(this.#forwarding.ports, new Map(active.map(({ port, portId }) => [portId, port])))
+    directory.writePortsTo(this.#forwarding, this.#attached.values())
     this.#forwarding.publish()
   }
 

@@ -4,7 +4,7 @@ import test from 'ava'
 import { until } from '../../../base/until.test-kit.ts'
 import { processes } from '../../../daemon/fake-kernel/processes.test-kit.ts'
 import { withLock } from './lock.ts'
-import { recordOf } from './record.ts'
+import { MIGRATION_LABEL, recordOf } from './record.ts'
 import { type FakeSwarm, type Intercept, startBoth, volume } from './swarm.test-kit.ts'
 
 const CHANGES = /^\w+ (?:create|update|remove|import|load|pull)/
@@ -226,6 +226,17 @@ test('a container that outlives its task, or a copy that fails, keeps the servic
   }
   t.is((await migrate({ rollback: true })).error, '')
   t.is(recordOf(service.Spec), null)
+})
+
+test('a volume of another migration that appears after the plan does not count as the copy', async t => {
+  const { client, daemons, migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node2', 'data', 'current')
+  swarm.addService('db', { on: ['node2'], container: volume('data') })
+  const { error } = await migrate({ confirm: async () => {
+    await daemons['node2']!.client.createVolume({ name: 'data', labels: { [MIGRATION_LABEL]: 'earlier' } })
+  } })
+  t.regex(error, /tapmesh already has another volume "data"/)
+  t.deepEqual(await client.services(), [])
 })
 
 test('a service is refused while its running tasks differ from its specification', async t => {
