@@ -91,8 +91,9 @@ lab.test('B11: network inspect has the shape of Docker\'s', async t => {
     Driver: 'overlay', EnableIPv6: false, Internal: false, Attachable: true, Ingress: false,
     IPAM: { Driver: 'default', Options: null, Config: [{ Subnet: /\/24$/, Gateway: /\.1$/ }] },
     Options: { 'com.docker.network.driver.overlay.vxlanid_list': String(shown['Vni']) },
-    Labels: {}, Mtu: 1450,
+    Mtu: 1450,
   })
+  t.same(shown['Labels'], {})
   const { address, mac } = task.endpoints[0]!
   t.same(shown.Containers, { [task.id]: {
     Name: 'bare-node1', MacAddress: mac, IPv4Address: `${address}/24`, IPv6Address: '',

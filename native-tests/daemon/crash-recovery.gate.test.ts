@@ -55,7 +55,9 @@ lab.test('a task that ended meanwhile is shown with its exit code', async t => {
       (await lab.run(NODE, 'test', '-e', `/proc/${pid}`)).code !== 0)
   }
   await lab.daemon(NODE, 'start')
-  t.match(await lab.task(NODE, 'kept'), { state: 'exited', exitCode: 23, pid: null, endpoints: [] })
+  const exited = await lab.task(NODE, 'kept')
+  t.match(exited, { state: 'exited', exitCode: 23, pid: null })
+  t.same(exited.endpoints, [])
   await t.rejects(lab.task(NODE, 'removed'), { code: 'TM_NOT_FOUND' }, '--rm was kept, too')
   t.same((await lab.out(NODE, 'ls', '/run/netns')).trim().split('\n'), ['tm-echo'])
   await lab.client(NODE).removeTask('kept')

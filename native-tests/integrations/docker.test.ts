@@ -199,7 +199,7 @@ lab.test('addresses that are in use, and two networks for a container', async t 
   t.match(await lab.task('node1', 'web'), { endpoints: [{ network: 'second' }] })
   await one.out('network', 'connect', 'mynet', 'web')
   await untilReached(one, 'web', 'far')
-  t.match(await devices(), [])
+  t.same(await devices(), [])
   await two.out('rm', '-f', 'near')
   await one.out('network', 'disconnect', 'second', 'web')
 })

@@ -87,7 +87,7 @@ lab('addresses are set once and as ip sees them', async ({ rt, t, changes }) => 
   ])
   t.notMatch(JSON.stringify(link), /fd00::8[^}]*"tentative":true/)
   t.match((await ipJson('address show dev lo'))[0]?.['addr_info'], [
-    {}, { local: '127.0.0.11', prefixlen: 32, scope: 'host' }, {},
+    { local: '127.0.0.1' }, { local: '127.0.0.11', prefixlen: 32, scope: 'host' }, { local: '::1' },
   ])
   const seen = (await ipJson('address')).flatMap(link => (link['addr_info'] as Json[])
     .map(address => `${link['ifindex']} ${address['local']}/${address['prefixlen']}`))

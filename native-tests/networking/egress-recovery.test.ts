@@ -147,7 +147,7 @@ lab.test('nothing is left of a task, and nothing at all when the daemon has ende
   for (const task of ['web', 'other']) await lab.client(NODE).removeTask(task, true)
   await until('connections of the host are not followed', async () => !await follows())
   t.same(await devices(NODE), ['eth0', 'eth1', 'lo', 'tapmesh_gw'])
-  t.match((await lab.client(NODE).networks()).find(({ driver }) => driver === 'bridge'), { endpoints: [] })
+  t.same((await lab.client(NODE).networks()).find(({ driver }) => driver === 'bridge')!.endpoints, [])
   for (const node of lab.nodes) {
     await lab.daemon(node, 'stop')
     t.same(await devices(node), ['eth0', 'eth1', 'lo'], node)

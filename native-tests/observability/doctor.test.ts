@@ -157,10 +157,14 @@ lab.test('a report has all nodes, and no secrets', async t => {
 lab.test('a single node is healthy with or without a cluster, and a worker checks itself', async t => {
   const token = await tokenOf(lab, NODE, 'worker')
   for (const node of ['node2', 'node3']) await lab.client(node).leaveCluster(true)
-  t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [] } })
+  const notesOfHealthy = async (node: string): Promise<readonly string[]> => {
+    const { code, diagnosis: { nodes, notes }, findings } = await diagnose(node)
+    t.same({ code, findings, nodes }, { code: 0, findings: [], nodes: [node] })
+    return notes
+  }
+  t.same(await notesOfHealthy('node3'), [])
   await lab.client('node2').initCluster({})
-  t.match(await diagnose('node2'), { code: 0, findings: [], diagnosis: { nodes: ['node2'], notes: [] } })
+  t.same(await notesOfHealthy('node2'), [])
   await lab.client('node3').joinCluster({ token, seeds: ['192.168.56.11'] })
-  t.match(await diagnose('node3'), { code: 0, findings: [],
-    diagnosis: { nodes: ['node3'], notes: [/^only this worker node was checked/] } })
+  t.match(await notesOfHealthy('node3'), [/^only this worker node was checked/])
 })

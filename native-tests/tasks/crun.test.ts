@@ -155,7 +155,9 @@ lab.test('one that ended while no daemon was there is shown with its exit code',
   await lab.sh(NODE, `echo 23 >${ROOT}/tmp/end; while test -e /proc/${pid}; do sleep 0.02; done
     rm ${ROOT}/tmp/end`)
   await lab.daemon(NODE, 'start')
-  t.match(await lab.task(NODE, 'alone'), { state: 'exited', exitCode: 23, endpoints: [] })
+  const exited = await lab.task(NODE, 'alone')
+  t.match(exited, { state: 'exited', exitCode: 23 })
+  t.same(exited.endpoints, [])
   await lab.client(NODE).removeTask('alone')
 })
 

@@ -99,7 +99,9 @@ lab.test('what it writes is kept, with environment and folder as asked', async t
   t.equal(await tapmesh('wait', 'talk'), '3')
   t.equal(await tapmesh('logs', 'talk'), `hello in /tmp on ${id.slice(0, 12)}\nagain`)
   t.equal(await tapmesh('logs', '--tail', '1', 'talk'), 'again')
-  t.match(await lab.task(NODE, 'talk'), { state: 'exited', exitCode: 3, pid: null, endpoints: [] })
+  const exited = await lab.task(NODE, 'talk')
+  t.match(exited, { state: 'exited', exitCode: 3, pid: null })
+  t.same(exited.endpoints, [])
   t.match(await tapmesh('ps', '-a'), /talk .*Exited \(3\)/)
   t.notMatch(await tapmesh('ps'), 'talk')
   t.notMatch(await lab.out(NODE, 'ip', 'netns'), 'tm-talk', 'an ended task holds no namespace')
@@ -154,8 +156,9 @@ lab.test('what a command leaves behind in its namespace ends with it', async t =
 
 lab.test('without a command there is only the namespace', async t => {
   const id = await lab.bareTask(NODE, 'bare', 'mynet')
-  t.match(await lab.task(NODE, 'bare'),
-    { pid: null, command: [], endpoints: [{ interface: 'eth0' }] })
+  const bare = await lab.task(NODE, 'bare')
+  t.match(bare, { pid: null, endpoints: [{ interface: 'eth0' }] })
+  t.same(bare.command, [])
   t.equal((await ping(lab, 'node1/bare', '10.0.1.8')).received, 1)
   t.equal(await tapmesh('exec', 'bare', '--', 'hostname'), id.slice(0, 12))
   t.match(await tapmesh('ps'), 'bare')
