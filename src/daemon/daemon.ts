@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { componentLog, type Log } from '../base/log.ts'
+import { Loops } from '../base/loop.ts'
 import { ownManifest } from '../base/version.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
@@ -130,8 +131,9 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const config = { ...initial } // reload() changes this copy
   const plane = new DataPlane({ ...machine, config, log, clock })
   const handlers = new RpcHandlers()
+  const loops = new Loops({ clock, log, slowness: config.timers.failureDetectionMultiplier })
   /** Each component declares which of these it needs. */
-  const base = { config, log, clock, handlers, state, plane, modules }
+  const base = { config, log, clock, loops, handlers, state, plane, modules }
 
   // network
   const networks = new Networks(base, host)
@@ -172,7 +174,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const keeper = new SecretKeeper(base)
   const secrets = new Secrets({ ...base, keeper })
   tasks.images.logins.cluster = new SharedLogins({ ...base, keeper, secrets })
-  const mounts = new TaskMounts(base, clock)
+  const mounts = new TaskMounts(base)
 
   // orchestrator
   const contentsOf = keeper.filled.bind(keeper)
@@ -254,7 +256,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     agent,
     new ContainerSupervisor({ ...base, containers, unit: tasks.unit }),
     policies,
-    new LogCutter(base, clock),
+    new LogCutter(base),
     new ImageCollector(base, tasks.images),
     obstacles,
     { start: () => mounts.start(), stop: () => mounts.close() },

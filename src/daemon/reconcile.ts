@@ -1,8 +1,8 @@
 // What is wanted against what the kernel has: at start, and then again and again. Every step is a
 // "set", so doing it once more changes nothing when all is well.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Cancel } from '../base/clock.ts'
 import { messageOf } from '../base/errors.ts'
+import type { Loop } from '../base/loop.ts'
 import type { Egress } from './network/egress/egress.ts'
 import type { HostReconciler } from './network/host/reconciler.ts'
 import type { Needs } from './network/parts.ts'
@@ -86,7 +86,7 @@ export class Rota {
   }
 }
 
-type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{
+type ReconcilerParts = Parts & Needs<'changes' | 'loops'> & Readonly<{
   tasks: Tasks
   egress: Egress
   engines: EngineEndpoints
@@ -96,19 +96,18 @@ type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{
 export class Reconciler {
   readonly #parts: ReconcilerParts
   readonly #rota = new Rota()
-  #cancel: Cancel | undefined
-  #pending = false
+  readonly #loop: Loop
   #isAllWanted = false
-  #isLooking = false
-  #isStopped = false
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts
+    this.#loop = parts.loops.add(
+      { what: 'check and repair the devices of tasks', everyMs: parts.config.timers.reconcileSeconds * 1000 },
+      signal => this.#lookAround(signal))
   }
 
   start(): void {
-    const { clock, config } = this.#parts
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#ask())
+    this.#loop.start()
     const { endpoints, taps, tasks } = this.#parts.state
     // A TAP that goes while its endpoint stays has to be created again.
     taps.watch((portId, tap) => { if (tap === undefined && endpoints.has(portId)) this.#soon() })
@@ -117,42 +116,26 @@ export class Reconciler {
   }
 
   stop(): void {
-    this.#cancel?.()
-    this.#isStopped = true
+    this.#loop.stop()
   }
 
   /** Look at everything as soon as no other change is under way, and once more if asked meanwhile. */
   #soon(): void {
     this.#isAllWanted = true
-    this.#ask()
-  }
-
-  #ask(): void {
-    this.#pending = true
-    if (!this.#isLooking) void this.#lookAround()
+    this.#loop.run()
   }
 
   /** Each task has a turn of its own: with a thousand of them others would wait for long. */
-  async #lookAround(): Promise<void> {
-    const { changes, egress, engines, log, state } = this.#parts
-    this.#isLooking = true
-    try {
-      while (this.#pending && !this.#isStopped) {
-        this.#pending = false
-        egress.forgetTaskFaults()
-        await changes.runSurely(() => engines.sweep())
-        const tasks = state.tasks.list()
-        const due = new Set(this.#isAllWanted ? tasks : this.#rota.take(tasks))
-        this.#isAllWanted = false
-        for (const task of new Set([...due, ...tasks.filter(({ routed }) => routed)])) {
-          if (this.#isStopped) return
-          await changes.runSurely(() => this.#look(task, due.has(task)))
-        }
-      }
-    } catch (error) {
-      if (!this.#isStopped) log.error({ err: error }, 'reconciliation failed')
-    } finally {
-      this.#isLooking = false
+  async #lookAround(signal: AbortSignal): Promise<void> {
+    const { changes, egress, engines, state } = this.#parts
+    egress.forgetTaskFaults()
+    await changes.runInPass(this.#loop, () => engines.sweep())
+    const tasks = state.tasks.list()
+    const due = new Set(this.#isAllWanted ? tasks : this.#rota.take(tasks))
+    this.#isAllWanted = false
+    for (const task of new Set([...due, ...tasks.filter(({ routed }) => routed)])) {
+      if (signal.aborted) return
+      await changes.runInPass(this.#loop, () => this.#look(task, due.has(task)))
     }
   }
 

@@ -2,6 +2,7 @@
 import { systemClock } from '../base/clock.ts'
 import { ConflictError, messageOf, TapmeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { Loops } from '../base/loop.ts'
 import { MAIN_TABLE } from '../kernel/netlink/route.ts'
 import { openRtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import type { Config } from './common/config.ts'
@@ -45,7 +46,8 @@ export async function resetHost(config: Config, log: Log): Promise<void> {
   const state = new NodeState(file.loaded, { commit() {}, note() {} }, file.unsaved)
   const record = openHostRecord({ config, log, state })
   const host = openRtnetlink()
-  const reconciler = new HostReconciler({ config, log: log.child({}, { level: 'silent' }), clock: systemClock, record,
+  const quiet = { log: log.child({}, { level: 'silent' }), clock: systemClock }
+  const reconciler = new HostReconciler({ ...quiet, config, loops: new Loops(quiet), record,
     kernel: openHostKernel(host) })
   try {
     reconciler.add(...REMOVALS)

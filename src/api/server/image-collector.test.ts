@@ -1,6 +1,7 @@
 // The automatic removal of images, on a daemon with services and tasks.
 import { rmSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
+import { withLoops } from '../../base/loop.test-kit.ts'
 import { replicaIn } from '../../daemon/store/replica/replica.test-kit.ts'
 import { startTestDaemon } from './daemon.test-kit.ts'
 import { ImageCollector } from '../../daemon/runtime/images/collector.ts'
@@ -15,7 +16,7 @@ async function setUp(t: ExecutionContext) {
     const unsubscribe = control.events.subscribe(({ action }) => percent -= action === 'delete' ? 10 : 0)
     const parts = { config, log, clock: { wallMs: () => Date.now() + laterMs },
       state: { link: { replica: replicaIn() } } }
-    await new ImageCollector(parts as never, control.tasks.images, () => percent).collect()
+    await new ImageCollector(withLoops(parts) as never, control.tasks.images, () => percent).collect()
     unsubscribe()
     return (await control.images.list()).map(({ names }) => names[0]!.replace(/.*\/|:.*/g, '')).sort()
   }

@@ -3,6 +3,7 @@
 // few at a time, so that others do not wait for all of them.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError, TapmeshError } from '../../base/errors.ts'
+import { LONG_STUCK_MS, type Loop } from '../../base/loop.ts'
 
 /** Commands that may wait for their turn. */
 export const WAITING_MAX = 1024
@@ -38,6 +39,15 @@ export class Exclusive {
     // A change may hold the thread from beginning to end, so the event loop gets a turn after each.
     this.#last = result.catch(() => {}).then(() => nextTurn())
     return result
+  }
+
+  /** runSurely() in a pass of `loop`, which is not stuck merely because a long command is ahead of it. */
+  runInPass<T>(loop: Pick<Loop, 'noteProgress'>, change: () => Promise<T> | T): Promise<T> {
+    loop.noteProgress(LONG_STUCK_MS)
+    return this.runSurely(() => {
+      loop.noteProgress()
+      return change()
+    })
   }
 
   /** The last change of all; those that wait already come before it. */

@@ -1,6 +1,7 @@
 // The real plans of the features, on a model of the kernel, under random changes of the state and of the host.
 import assert from 'node:assert/strict'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../base/loop.test-kit.ts'
 import { makeRandom } from '../../base/prng.ts'
 import { planEgress } from './egress/plan.ts'
 import { planExposures } from './exposure/plan.ts'
@@ -44,7 +45,9 @@ export class ModelHost {
     const { clock, kernel, record } = this
     const keep = (facts, message) => this.logged.push(`${facts.feature}: ${message}`)
     const log = { debug() {}, info: keep, warn: keep, error: keep }
-    this.reconciler = new HostReconciler({ clock, kernel, record, log, config: { timers: { reconcileSeconds: 10 } } })
+    this.reconciler = new HostReconciler(
+      withLoops({ clock, kernel, record, log, config: { timers: { reconcileSeconds: 10 } } }),
+    )
     const egress = () => ({
       network: this.wanted.subnet && { id: 'ab'.repeat(32), subnet: this.wanted.subnet },
       isUsed: { 4: this.wanted.hasTasks, 6: this.wanted.hasIpv6Tasks && kernel.settings.get('all').ipv6 !== undefined },

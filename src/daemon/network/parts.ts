@@ -1,6 +1,7 @@
 // What most components of the daemon share. daemon.ts creates one of each.
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
+import type { Loops } from '../../base/loop.ts'
 import type { RpcHandlers } from '../../cluster/rpc/handlers.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import type { Config } from '../common/config.ts'
@@ -13,6 +14,8 @@ type Shared = Readonly<{
   config: Config
   log: Log
   clock: Clock
+  /** All background work. */
+  loops: Loops
   handlers: RpcHandlers
   state: NodeState
   plane: DataPlane

@@ -1,11 +1,11 @@
 // Recent history for the doctor, which reports counter increases and lasting conditions, never totals. The daemon keeps
 // samples of the last seconds, so that a request need not wait to collect them.
-import type { Cancel } from '../../../base/clock.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { listOrEmpty, readOrEmpty } from '../../../base/read-file.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { Cluster } from '../../orchestrator/membership/cluster.ts'
 
-type Parts = Needs<'clock' | 'state' | 'plane'>
+type Parts = Needs<'clock' | 'loops' | 'state' | 'plane'>
 
 const LOOK_MS = 5000
 /** The minimum period over which increases are measured. */
@@ -44,20 +44,22 @@ export class History {
   readonly #apart = new Map<string, number>()
   readonly #helpers = new Set<string>()
   #staleSinceMs: number | null = null
-  #cancel: Cancel | undefined
+  readonly #loop: Loop
 
   constructor(parts: Parts, cluster: Pick<Cluster, 'peers'>) {
     this.#parts = parts
     this.#cluster = cluster
+    this.#loop = parts.loops.add({ what: 'sample the counters for `doctor`', severity: 'warning', everyMs: LOOK_MS },
+      () => this.look())
   }
 
   start(): void {
-    this.#cancel = this.#parts.clock.every(LOOK_MS, () => this.look())
-    this.look()
+    this.#loop.start()
+    this.#loop.run()
   }
 
   stop(): void {
-    this.#cancel?.()
+    this.#loop.stop()
   }
 
   look(): void {

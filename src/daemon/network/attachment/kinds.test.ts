@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { macOf } from '../../../base/ip.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { importCopy } from '../../fake-kernel/loader.test-kit.ts'
 import { type FakeNetns, startFakeNetwork } from '../../fake-kernel/network.test-kit.ts'
@@ -91,7 +92,7 @@ async function makeNode(t: ExecutionContext, { record }: Kind, options: Partial<
       if (!conditions.canEnforcePolicies) throw new Error('cannot enforce the policies')
     },
   }
-  const base = { config, state, policy, clock: new FakeClock(), log: pino({ level: 'silent' }) }
+  const base = withLoops({ config, state, policy, clock: new FakeClock(), log: pino({ level: 'silent' }) })
   const host = { netns: kernel.host, dump: async () => [] }
   const reconciler = new HostReconciler({ ...base, kernel: openHostKernel(host),
     record: { value: NO_CHANGES, update() {} } })

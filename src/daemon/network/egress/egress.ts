@@ -34,11 +34,12 @@ import { type ServicePort, StaleFlows } from './stale-flows.ts'
 import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
   gatewayOf } from '../networks/gateway-subnet.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
-  reconciler: HostReconciler
-  /** `protect` throws if the task's veth pair must stay down. */
-  policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
-}>
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'host' | 'changes' | 'modules'>
+  & Readonly<{
+    reconciler: HostReconciler
+    /** `protect` throws if the task's veth pair must stay down. */
+    policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
+  }>
 
 /** Of the task's ID in the name of the host's end, which then has the greatest possible length. */
 const DEVICE_DIGITS = 12

@@ -4,6 +4,7 @@ import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { parseIp } from '../../../base/ip.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import type { Flow } from '../../../kernel/firewall/conntrack.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
@@ -38,8 +39,9 @@ function startNode(wayOut = NETWORK, more: { device: string; address: string; pr
   const [clock, state] = [new FakeClock(), memoryState({ wayOut, networks: [PODS] })]
   const hostAddresses = () => [...[HOST, OTHER_HOST_ADDRESS].map(address => ({ device: 'eth0', address, prefix: 24 })),
     { device: 'eth0', address: 'fe80::1', prefix: 64 }, ...more]
-  const flows = new StaleFlows({ clock, state, hostAddresses, log: pino({ level: 'silent' }),
-    reconciler: { async settled() {} } })
+  const flows = new StaleFlows(
+    withLoops({ clock, state, hostAddresses, log: pino({ level: 'silent' }), reconciler: { async settled() {} } }),
+  )
   flows.start()
   const run = (address: string, fields = {}): TaskRecord => {
     const task = { id: address, name: address, endpoints: [], wayOut: { address }, ...fields } as unknown as TaskRecord

@@ -3,7 +3,7 @@
 //
 // Each pass reads the whole table, so it serves all tasks that have stopped since the previous one.
 import { type IpAddress, parseIp, parsePrefix, Prefix } from '../../../base/ip.ts'
-import { Throttle } from '../../../base/throttle.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
@@ -17,7 +17,7 @@ import { address6Of } from '../networks/gateway-subnet.ts'
 import type { Needs } from '../parts.ts'
 
 type Parts =
-  & Needs<'clock' | 'log' | 'state'>
+  & Needs<'clock' | 'log' | 'loops' | 'state'>
   & Readonly<{ reconciler: Readonly<{ settled(): Promise<void> }>; hostAddresses: () => readonly HostAddress[] }>
 
 export type ServicePort = Pick<BoundPort, 'protocol' | 'published'>
@@ -37,7 +37,7 @@ export class StaleFlows {
   readonly #steered = new Set<ServicePort>()
   readonly #usersOf: Index<TaskRecord>
   readonly #turns = new Turns(1)
-  readonly #timer: Throttle
+  readonly #loop: Loop
   #phase: 'created' | 'running' | 'stopped' = 'created'
   #pausedUntilMs = 0
 
@@ -45,7 +45,8 @@ export class StaleFlows {
     this.#parts = parts
     this.#freed = new Set(parts.state.wayOut?.freedAddresses)
     this.#usersOf = parts.state.tasks.index(({ wayOut }) => wayOut?.address ?? null)
-    this.#timer = new Throttle(parts.clock, () => void this.#turns.run(() => this.#pass()))
+    this.#loop = parts.loops.add({ what: 'delete stale conntrack entries', severity: 'warning' },
+      () => this.#turns.run(() => this.#passUnlessPaused()))
     parts.state.tasks.watch((_, after, before) => this.#notice(after, before))
   }
 
@@ -57,7 +58,7 @@ export class StaleFlows {
 
   stop(): void {
     this.#phase = 'stopped'
-    this.#timer.close()
+    this.#loop.stop()
   }
 
   /**
@@ -110,7 +111,13 @@ export class StaleFlows {
 
   #schedule(): void {
     if (this.#phase !== 'running' || this.#freed.size + this.#publishing.size + this.#steered.size === 0) return
-    this.#timer.callIn(Math.max(0, this.#pausedUntilMs - this.#parts.clock.nowMs()))
+    this.#loop.request(Math.max(0, this.#pausedUntilMs - this.#parts.clock.nowMs()))
+  }
+
+  /** Another pass may have started a pause since this one was requested. */
+  async #passUnlessPaused(): Promise<void> {
+    if (this.#parts.clock.nowMs() < this.#pausedUntilMs) this.#schedule()
+    else await this.#pass()
   }
 
   /** Never rejects: a task starts even if the table cannot be read. */
@@ -118,8 +125,6 @@ export class StaleFlows {
     const { clock, log, reconciler } = this.#parts
     const [freed, publishing, steered] = [[...this.#freed], [...this.#publishing], [...this.#steered]]
     if (freed.length + publishing.length + steered.length === 0) return
-    this.#pausedUntilMs = Infinity
-    this.#timer.cancel()
     await reconciler.settled() // or the old rules would create the same entries again
     const beganMs = clock.nowMs()
     try {

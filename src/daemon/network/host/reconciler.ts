@@ -1,10 +1,11 @@
 // The one owner of the host's network configuration. A pass collects the plans of all features, compares them with the
 // kernel, and applies the difference. Passes follow changes of a feature and the kernel's notifications; a slow timer
 // covers what the kernel does not report.
-import { type Cancel, type Clock, sleep } from '../../../base/clock.ts'
+import type { Cancel, Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Family } from '../../../base/ip.ts'
 import type { Log } from '../../../base/log.ts'
+import type { Loop, Loops } from '../../../base/loop.ts'
 import type { Config } from '../../common/config.ts'
 import { type HostFacts, readHost } from './facts.ts'
 import { planForwarding } from './forwarding-plan.ts'
@@ -19,7 +20,7 @@ import { type StepContext, stepsOf } from './steps.ts'
 import type { HostObjectView, HostPlanView } from './views.ts'
 import type { NetworkChanges } from '../../../kernel/netlink/network-watch.ts'
 
-type Parts = Readonly<{ config: Config; log: Log; clock: Clock; kernel: HostKernel; record: HostRecord }>
+type Parts = Readonly<{ config: Config; log: Log; clock: Clock; loops: Loops; kernel: HostKernel; record: HostRecord }>
 
 type Planned = Readonly<{
   steps: readonly Step[]
@@ -33,8 +34,8 @@ const FAMILIES = [4, 6] as const
 /** The first delay after a failure. It doubles up to the interval of the timer. */
 const RETRY_MS = 300
 /**
- * After a pass that notifications have caused, the next one waits for this time, or for as long as that pass took. So
- * a program that keeps changing the host cannot occupy the daemon.
+ * After a pass that no feature has requested, the next such pass waits for this time, or for as long as that one took.
+ * So a program that keeps changing the host cannot occupy the daemon.
  */
 export const NOTIFICATION_GAP_MS = 100
 
@@ -53,17 +54,22 @@ export class HostReconciler {
   /** The last pass or view, which may still run or wait. */
   #last: Promise<unknown> = Promise.resolve()
   #isRequested = false
-  readonly #stopping = new AbortController()
-  #cancels: Cancel[] = []
+  /** Requests the passes that no feature does. */
+  readonly #refreshes: Loop
+  #isStopped = false
+  #unwatch: Cancel | undefined
   #cancelRetry: Cancel | undefined
   #retryMs = RETRY_MS
   #failedMs = -Infinity
-  #isNotified = false
-  #isFollowing = false
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#log = new HostLog(parts)
+    this.#refreshes = parts.loops.add({
+      what: "check the host's network configuration",
+      everyMs: parts.config.timers.reconcileSeconds * 1000,
+      pauseMs: tookMs => Math.max(NOTIFICATION_GAP_MS, tookMs),
+    }, () => this.#refresh())
   }
 
   /** Within a stage, the steps of features run in this order. */
@@ -81,25 +87,24 @@ export class HostReconciler {
   }
 
   start(): void {
-    const { clock, config, kernel } = this.#parts
-    this.#cancels = [
-      kernel.watch(changes => void this.#notice(changes)),
-      clock.every(config.timers.reconcileSeconds * 1000, () => this.#refresh()),
-    ]
+    this.#unwatch = this.#parts.kernel.watch(changes => void this.#notice(changes))
+    this.#refreshes.start()
   }
 
   /** Applies the last plans, in which stopped features have left what must outlive the daemon. */
   async stop(): Promise<void> {
     this.request()
-    this.#stopping.abort()
-    for (const cancel of [...this.#cancels, this.#cancelRetry]) cancel?.()
+    this.#isStopped = true
+    this.#refreshes.stop()
+    this.#unwatch?.()
+    this.#cancelRetry?.()
     await this.#last
     this.#parts.kernel.close()
   }
 
   /** A plan has changed. Requests that arrive during a pass share the next one. */
   request(): void {
-    if (this.#isRequested || this.#stopping.signal.aborted) return
+    if (this.#isRequested || this.#isStopped) return
     this.#isRequested = true
     this.#last = this.#last.then(() => this.#pass())
   }
@@ -119,11 +124,11 @@ export class HostReconciler {
     const { clock, config } = this.#parts
     if (clock.nowMs() - this.#failedMs > 2 * this.#retryMs) this.#retryMs = RETRY_MS
     this.#failedMs = clock.nowMs()
-    if (this.#stopping.signal.aborted || this.#cancelRetry !== undefined) return
+    if (this.#isStopped || this.#cancelRetry !== undefined) return
     if (this.#retryMs > config.timers.reconcileSeconds * 1000) return
     this.#cancelRetry = clock.after(this.#retryMs, () => {
       this.#cancelRetry = undefined
-      this.#refresh()
+      this.#refreshes.run()
     })
     this.#retryMs *= 2
   }
@@ -161,28 +166,13 @@ export class HostReconciler {
       const link = await this.#parts.kernel.link(index).catch(() => null)
       return link !== null && !isTaskDevice(link.name)
     }
-    for (const index of changed) if (await matters(index, false)) return this.#notified()
-    for (const index of routed) if (await matters(index, true)) return this.#notified()
+    for (const index of changed) if (await matters(index, false)) return this.#refreshes.run()
+    for (const index of routed) if (await matters(index, true)) return this.#refreshes.run()
   }
 
-  async #notified(): Promise<void> {
-    const { clock } = this.#parts
-    this.#isNotified = true
-    if (this.#isFollowing) return
-    this.#isFollowing = true
-    while (this.#isNotified && !this.#stopping.signal.aborted) {
-      this.#isNotified = false
-      const beganMs = clock.nowMs()
-      this.#refresh()
-      await this.settled()
-      await sleep(clock, Math.max(NOTIFICATION_GAP_MS, clock.nowMs() - beganMs), this.#stopping.signal)
-    }
-    this.#isFollowing = false
-  }
-
-  #refresh(): void {
+  #refresh(): Promise<void> {
     for (const feature of this.#features) feature.refresh?.()
-    this.request()
+    return this.apply()
   }
 
   #readHost(): Promise<HostFacts> {

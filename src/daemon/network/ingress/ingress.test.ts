@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { leaseKey } from '../../../cluster/services/rows.ts'
 import { makeFlowMemory, openFlowMemory, ORPHAN_SECONDS, SHARD_HOLD_SECONDS } from '../../../path/conntrack/memory.ts'
@@ -42,7 +43,7 @@ function setUp(earlier: number[] = []) {
   const [kernel, record, clock] = [new ModelKernel(), memoryRecord(), new FakeClock()]
   record.update({ ports: earlier.map(port => ({ protocol: 'tcp', first: port, last: port })) })
   const base = { clock, record, log: pino({ level: 'silent' }), config: { timers: { reconcileSeconds: 1 } } }
-  const reconciler = new HostReconciler({ ...base, kernel })
+  const reconciler = new HostReconciler(withLoops({ ...base, kernel }))
   const state = memoryState({ link: { nodeId: 'n1', records } })
   const ingress = new Ingress({ ...base, plane, state, reconciler, host: kernel, changes: new Exclusive() })
   ingress.ports.take = ports => ports

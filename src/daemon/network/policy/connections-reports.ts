@@ -1,5 +1,5 @@
 // Turns the packet workers' reports into observations.
-import type { Cancel, Clock } from '../../../base/clock.ts'
+import type { Loop, Loops } from '../../../base/loop.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import { usesPorts } from '../../../path/policy/packet.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
@@ -14,7 +14,7 @@ import { type NodePolicies, type Selection, taskNumber } from '../policy-tables/
 export const READ_INTERVAL_MS = 250
 
 export type ReportParts = Readonly<{
-  clock: Clock
+  loops: Loops
   state: Pick<NodeState, 'networks' | 'tasks'>
   policies: Pick<NodePolicies, 'peerAt' | 'peerNumbers' | 'policyAt' | 'selected'>
   /** Has the sources other than the packet workers record what they have seen. */
@@ -40,7 +40,7 @@ export class ReportReader {
   readonly #parts: ReportParts
   /** The selected tasks, by their number in reports. */
   readonly #tasks = new Map<number, Readonly<{ name: string; selection: Selection }>>()
-  #cancel: Cancel | undefined
+  #loop: Loop | undefined
 
   constructor(parts: ReportParts) {
     this.#parts = parts
@@ -50,7 +50,7 @@ export class ReportReader {
       if (selection === undefined) this.#tasks.delete(taskNumber(id))
       else this.#tasks.set(taskNumber(id), { name: parts.state.tasks.get(id)?.name ?? id, selection })
       if (this.#tasks.size === 0) this.stop()
-      else this.#cancel ??= parts.clock.every(READ_INTERVAL_MS, () => this.read())
+      else this.#start()
     })
   }
 
@@ -73,8 +73,16 @@ export class ReportReader {
   }
 
   stop(): void {
-    this.#cancel?.()
-    this.#cancel = undefined
+    this.#loop?.stop()
+    this.#loop = undefined
+  }
+
+  #start(): void {
+    this.#loop ??= this.#parts.loops.add(
+      { what: 'record the connections that policies select', severity: 'warning', everyMs: READ_INTERVAL_MS },
+      () => this.read(),
+    )
+    this.#loop.start()
   }
 
   #record(report: ConnectionReport, network: Readonly<{ id: string; name: string }> | undefined): void {

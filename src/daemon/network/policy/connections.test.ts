@@ -1,6 +1,7 @@
 import test from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { IpAddress } from '../../../base/ip.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { defaultDenyPolicy } from '../../../cluster/policy/select.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
@@ -67,7 +68,8 @@ function reading() {
   const policy = { number: 7, spec: { ...defaultDenyPolicy('net'), name: 'db' } }
   const [waiting, recorded, lost]: [ConnectionReport[], Observation[], number[]] = [[], [], []]
   new ReportReader({
-    clock, readOthers() {}, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: ({ count }) => lost.push(count),
+    ...withLoops({ clock }),
+    readOthers() {}, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: ({ count }) => lost.push(count),
     takeUnreported: () => 0,
     state: { tasks: new Map([['id', { name: 'db.1' }]]), networks: { list: () => [{ id: 'n', name: 'net', vni: 4097 }] },
     } as unknown as ReportParts['state'],

@@ -16,7 +16,7 @@ import type { LoggedBatch } from './gateway-log.ts'
 import { OwnSubnets } from './own-subnets.ts'
 import type { ConnectionsQuery, ConnectionsView, ConnectionView, LossView, NodeConnectionsView } from './views.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state' | 'plane'>
 
 const SUBJECT = 'connections'
 /** In the run directory, between a daemon that stops and the next one. */
@@ -49,7 +49,7 @@ export class Connections {
     this.#sinceMs = parts.clock.wallMs()
     this.#subnets = new OwnSubnets(parts.state)
     this.#reports = new ReportReader({
-      clock: parts.clock, state: parts.state, policies: parts.plane.publisher.policies,
+      loops: parts.loops, state: parts.state, policies: parts.plane.publisher.policies,
       readOthers: () => this.readSources(),
       takeReports: () => parts.plane.datapath.takePolicyReports(),
       takeUnreported: () => parts.plane.datapath.takeUnreportedConnections(),

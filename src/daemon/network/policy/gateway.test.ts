@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import type { LoggedPacket } from '../../../kernel/firewall/nflog.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { fakeTap, TestNode } from '../dataplane/node.test-kit.ts'
@@ -56,14 +57,14 @@ async function setUp(t: ExecutionContext) {
   const { publisher, state } = node
   const run = mkdtempSync(join(tmpdir(), 'tapmesh-'))
   const fail = (facts: object) => t.fail(JSON.stringify(facts))
-  const parts = {
+  const parts = withLoops({
     clock: new FakeClock(),
     state,
     config: { node: { name: 'me' }, paths: { run }, timers: { reconcileSeconds: 3600 } },
     handlers: { observe: nothing },
     log: { debug: nothing, warn: fail, error: fail },
     plane: { publisher, datapath: { takePolicyReports: () => [], takeUnreportedConnections: () => 0 } },
-  }
+  })
   const connections = new Connections(parts)
   const kernel = new ModelKernel()
   kernel.beforeChange = () => duringWrite()

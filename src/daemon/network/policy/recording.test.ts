@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { IpAddress } from '../../../base/ip.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
 import { findNetwork } from '../../../path/fib/tables.ts'
@@ -31,14 +32,14 @@ function setUp(t: ExecutionContext) {
   const unreported: number[] = []
   const datapath = { takePolicyReports: () => waiting.splice(0),
     takeUnreportedConnections: () => unreported.pop() ?? 0 }
-  const open = () => new Connections({
+  const open = () => new Connections(withLoops({
     clock,
     state: node.state,
     config: { node: { name: 'me' }, paths: { run } },
     handlers: { observe() {} },
     log: { warn: facts => t.fail(String(facts.err)) },
     plane: { publisher: node.publisher, datapath },
-  })
+  }))
   const runLocal = (slot: number, address: string, over: object): void => {
     node.run(slot, slot, 'red', address, over)
     node.state.taps.set(slot, fakeTap())

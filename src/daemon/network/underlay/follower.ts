@@ -1,10 +1,9 @@
 // Keeps the tunnels and gossip on the underlay's current address: DHCP may assign another one while the daemon runs, or
 // the first one long after it has started. Also follows the MTU of the underlay's interface.
-import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import type { Log } from '../../../base/log.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import { LONG_STUCK_MS, type Loop } from '../../../base/loop.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { Settings } from '../../store/state.ts'
@@ -18,7 +17,7 @@ import { applyMtus } from './task-mtus.ts'
 /** An address change is often two events: the old address is removed, then the new one is added. */
 const GATHER_MS = 100
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   tasks: Attacher
   /** Called after the tunnels have moved, so that everything else that is bound to the address can follow. */
   onMoved: () => Promise<void>
@@ -43,55 +42,37 @@ export async function firstUnderlay(host: Rtnetlink, config: Parts['config'], st
 export class UnderlayFollower {
   readonly #parts: Parts
   #stopListening: () => void = () => {}
-  #cancel: Cancel | undefined
-  #isLooking = false
-  #isStopped = false
-  readonly #once = new LogOnce()
+  readonly #loop: Loop
 
   constructor(parts: Parts) {
     this.#parts = parts
+    // Address notifications from the kernel can be lost, and a new MTU causes none.
+    const everyMs = parts.config.timers.reconcileSeconds * 1000
+    this.#loop = parts.loops.add({ what: 'switch to the new underlay address', everyMs }, () => this.#look())
   }
 
   start(): void {
-    this.#stopListening = this.#parts.plane.addressWatch.listen(() => this.#lookIn(GATHER_MS))
+    this.#stopListening = this.#parts.plane.addressWatch.listen(() => this.#loop.request(GATHER_MS))
     watchRows(this.#parts.state, ({ dataAddresses }) => dataAddresses, (_, after) => {
-      if (after !== undefined && familyOf(after.advertised) === 6) this.#lookIn(0)
+      if (after !== undefined && familyOf(after.advertised) === 6) this.#loop.request()
     })
-    this.#lookIn(0)
+    this.#loop.start()
+    this.#loop.request()
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#cancel?.()
+    this.#loop.stop()
     this.#stopListening()
   }
 
-  #lookIn(ms: number): void {
-    this.#cancel?.()
-    if (!this.#isStopped) this.#cancel = this.#parts.clock.after(ms, () => void this.#look())
-  }
-
   async #look(): Promise<void> {
-    if (this.#isLooking) return this.#lookIn(GATHER_MS)
-    this.#isLooking = true
-    const { changes, log, onMoved, plane } = this.#parts
-    try {
-      const found = await this.#find()
-      if (found !== null && !this.#isFollowed(found)) {
-        await changes.runSurely(async () => this.#follow(await this.#find()))
-      }
-      await onMoved()
-      this.#once.forget('fault')
-    } catch (error) {
-      if (this.#once.isNew('fault', String(error)) && !changes.isClosed) {
-        log.error({ err: error, underlay: plane.underlay.address },
-          'failed to switch to the new underlay address; will retry')
-      }
-    } finally {
-      this.#isLooking = false
-      // Address notifications from the kernel can be lost, and a new MTU causes none.
-      this.#lookIn(this.#parts.config.timers.reconcileSeconds * 1000)
+    const { changes, onMoved } = this.#parts
+    const found = await this.#find()
+    if (found !== null && !this.#isFollowed(found)) {
+      await changes.runInPass(this.#loop, async () => this.#follow(await this.#find()))
     }
+    this.#loop.noteProgress(LONG_STUCK_MS) // it waits for a `leave`, which waits for tasks to stop
+    await onMoved()
   }
 
   /** The local address that the tunnels should use now; null if there is none, and then the fault has the reason. */

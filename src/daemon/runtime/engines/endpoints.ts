@@ -7,9 +7,9 @@
 // Each step may be repeated, or refer to something that is gone. Steps that were missed while the daemon was down are
 // detected afterwards.
 import { closeSync, fstatSync } from 'node:fs'
-import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { openNetnsOfTap } from '../../../kernel/device/tap-device.ts'
 import { listNetns } from '../../../kernel/namespace/netns.ts'
 import { deleteLink } from '../../../kernel/netlink/link.ts'
@@ -42,7 +42,7 @@ const CONTAINER_LABEL = 'tapmesh.container'
 
 type HandedOver = NonNullable<TaskRecord['handedOver']>
 
-export type EngineEndpointsParts = Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
+export type EngineEndpointsParts = Needs<'log' | 'clock' | 'loops' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
   networks: Networks
   tasks: Tasks
   egress: Egress
@@ -54,7 +54,7 @@ export type HandedDevice = Readonly<{ device: string; isInternal: boolean }>
 
 export class EngineEndpoints {
   readonly #parts: EngineEndpointsParts
-  #stopWatching: Cancel | undefined
+  #watching: Loop | undefined
   /** The IDs of the tasks for which a check of the device is queued. */
   readonly #looking = new Set<string>()
 
@@ -63,8 +63,8 @@ export class EngineEndpoints {
   }
 
   stop(): void {
-    this.#stopWatching?.()
-    this.#stopWatching = undefined
+    this.#watching?.stop()
+    this.#watching = undefined
   }
 
   /**
@@ -230,11 +230,12 @@ export class EngineEndpoints {
 
   /** Polls until no device is waiting any more. Overdue ones are left to the reconciler. */
   #watch(): void {
-    this.#stopWatching ??= this.#parts.clock.every(WATCH_MS, () => {
+    this.#watching ??= this.#parts.loops.add({ what: 'find the devices of new containers', everyMs: WATCH_MS }, () => {
       const waiting = this.#parts.state.tasks.list().filter(({ handedOver }) => typeof handedOver?.device === 'string')
       if (waiting.length === 0) this.stop()
       for (const task of waiting) if (!this.#looking.has(task.id) && this.#isMoved(task)) this.#lookSoon(task)
     })
+    this.#watching.start()
   }
 
   #isMoved({ endpoints }: TaskRecord): boolean {

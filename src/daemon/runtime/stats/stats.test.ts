@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { STATS_INTERVAL_MS, TaskStats } from './stats.ts'
@@ -16,7 +17,8 @@ function setUp(t: ExecutionContext) {
   const task = { pid: process.pid, endpoints: [], wayOut: null, service: null,
     resources: null } as unknown as TaskRecord
   const tasks = new Set([task])
-  const stats = new TaskStats({ clock, state: { tasks } } as never, { groupsOf: () => [{ hierarchy: '', path }] })
+  const stats = new TaskStats(withLoops({ clock, state: { tasks } }) as never,
+    { groupsOf: () => [{ hierarchy: '', path }] })
   writeFileSync(`${path}/pids.current`, '1\n')
   return {
     task,

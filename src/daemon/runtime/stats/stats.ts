@@ -2,6 +2,7 @@
 import { totalmem } from 'node:os'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Cancel } from '../../../base/clock.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
 import { pidLimitOf } from '../../../cluster/services/spec/resources.ts'
@@ -29,7 +30,7 @@ export type StatsWatcher = Readonly<{
   onEnd(): void
 }>
 
-type Parts = Needs<'clock' | 'log' | 'state'>
+type Parts = Needs<'clock' | 'loops' | 'state'>
 /** What stays the same while a task has the same process and limits. */
 type Meter = Pick<TaskRecord, 'pid' | 'resources'> & Pick<TaskStatsView, 'limits'> & Readonly<
   { usage: ReturnType<typeof makeUsageReader>; netPath: string }
@@ -43,8 +44,7 @@ export class TaskStats {
   readonly #meters = new WeakMap<TaskRecord, Meter>()
   readonly #watches = new Set<Watch>()
   readonly #files = new CounterFiles()
-  #stopTimer: Cancel | null = null
-  #isDelivering = false
+  #loop: Loop | null = null
 
   constructor(parts: Parts, cgroups: Pick<TaskCgroups, 'groupsOf'>) {
     this.#parts = parts
@@ -72,24 +72,21 @@ export class TaskStats {
 
   /** Delivers a sample at once, and then every second until canceled. */
   watch(task: TaskRecord, watcher: StatsWatcher): Cancel {
-    const { clock, log } = this.#parts
+    const { clock, loops } = this.#parts
     const watch = { task, watcher, sinceMs: clock.nowMs() }
     watcher.onSample(this.read(task))
     this.#watches.add(watch)
-    this.#stopTimer ??= clock.every(STATS_INTERVAL_MS, () => {
-      if (this.#isDelivering) return
-      this.#isDelivering = true
-      void this.#deliver().catch(err => log.warn({ err }, 'failed to sample task stats'))
-        .finally(() => (this.#isDelivering = false))
-    })
+    this.#loop ??= loops.add({ what: 'sample task stats', severity: 'warning', everyMs: STATS_INTERVAL_MS },
+      () => this.#deliver())
+    this.#loop.start()
     return () => this.#unwatch(watch)
   }
 
   #unwatch(watch: Watch): void {
     this.#watches.delete(watch)
     if (this.#watches.size > 0) return
-    this.#stopTimer?.()
-    this.#stopTimer = null
+    this.#loop?.stop()
+    this.#loop = null
     this.#files.closeAll()
   }
 

@@ -2,8 +2,8 @@
 // is copied to a second file and the log is truncated. Writers append, so they go on at zero.
 import { statSync } from 'node:fs'
 import { type FileHandle, open, rename, rm, truncate } from 'node:fs/promises'
-import type { Cancel, Clock } from '../../../base/clock.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import { messageOf } from '../../../base/errors.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
@@ -11,7 +11,7 @@ import { taskDirectory } from './files.ts'
 import { logPath } from './log-files.ts'
 import { isPlain } from './streams.ts'
 
-type Parts = Needs<'config' | 'log' | 'state'>
+type Parts = Needs<'config' | 'log' | 'loops' | 'state'>
 
 /** How often the size of logs is checked. A task may write hundreds of MB in a second. */
 const LOG_LOOK_MS = 1000
@@ -21,42 +21,37 @@ const CHUNK_OCTETS = 1 << 20
 
 export class LogCutter {
   readonly #parts: Parts
-  readonly #clock: Clock
-  #cancel: Cancel | undefined
-  #isBusy = false
-  readonly #once = new LogOnce()
+  readonly #loop: Loop
+  #plain: readonly TaskRecord[] = []
 
-  constructor(parts: Parts, clock: Clock) {
-    this.#clock = clock
+  constructor(parts: Parts) {
     this.#parts = parts
+    this.#loop = parts.loops.add({ what: 'rotate the logs of tasks', severity: 'warning', everyMs: LOG_LOOK_MS },
+      () => this.#look())
   }
 
   start(): void {
-    const plain = this.#parts.state.tasks.list().filter(task => isPlain(taskDirectory(this.#parts, task)))
-    if (plain.length > 0) this.#cancel = this.#clock.every(LOG_LOOK_MS, () => void this.#look(plain))
+    this.#plain = this.#parts.state.tasks.list().filter(task => isPlain(taskDirectory(this.#parts, task)))
+    if (this.#plain.length > 0) this.#loop.start()
   }
 
   stop(): void {
-    this.#cancel?.()
+    this.#loop.stop()
   }
 
-  async #look(tasks: readonly TaskRecord[]): Promise<void> {
-    if (this.#isBusy) return
-    this.#isBusy = true
+  async #look(): Promise<void> {
     const { config, log } = this.#parts
-    for (const task of tasks.filter(({ pid }) => pid !== null)) {
+    for (const task of this.#plain.filter(({ pid }) => pid !== null)) {
+      this.#loop.noteProgress()
       try {
         const octets = await cutLog(logPath(taskDirectory(this.#parts, task)),
           config.tasks.logOctetsMax)
         if (octets > 0) log.info({ task: task.name, bytes: octets, octets }, 'task log rotated')
       } catch (error) {
         const isGone = errnoName(error) === 'ENOENT' // just removed with its task
-        if (!isGone && this.#once.isNew(task.id, String(error))) {
-          log.warn({ task: task.name, err: error }, 'failed to rotate task log')
-        }
+        if (!isGone) this.#loop.fail(new Error(`task ${task.name}: ${messageOf(error)}`))
       }
     }
-    this.#isBusy = false
   }
 }
 

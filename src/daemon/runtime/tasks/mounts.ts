@@ -4,9 +4,7 @@
 import { type FSWatcher, lstatSync, readlinkSync, statSync, watch } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import type { Cancel, Clock } from '../../../base/clock.ts'
-import { messageOf } from '../../../base/errors.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -17,7 +15,7 @@ import { isAttached } from '../../store/task-phase.ts'
 import { mountedFiles, taskDirectory } from './files.ts'
 import { HOST_ROOT, inRoot, LINKS_MAX } from './rootfs.ts'
 
-type Parts = Needs<'config' | 'log' | 'state'>
+type Parts = Needs<'config' | 'log' | 'loops' | 'state'>
 
 export type MountedTask = Readonly<{
   name: string
@@ -38,68 +36,39 @@ export type MountsHealed = { tasks: string[]; faults: string[] }
 export class TaskMounts {
   readonly #parts: Parts
   /** By root: the identity of the mount points when all mounts were last in place. */
-  readonly #marks = new Map<string, string>()
+  #marks = new Map<string, string>()
   readonly #watchers = new Map<string, FSWatcher>()
-  readonly #clock: Clock
-  #cancel: Cancel | undefined
-  #healing: Promise<void> | null = null
-  #isAsked = false
-  #isClosed = false
-  readonly #once = new LogOnce()
+  readonly #loop: Loop
 
-  constructor(parts: Parts, clock: Clock) {
-    this.#clock = clock
+  constructor(parts: Parts) {
     this.#parts = parts
+    const everyMs = parts.config.timers.reconcileSeconds * 1000
+    // A pass also fails if a link is replaced while it is being read, so the first retry comes soon.
+    this.#loop = parts.loops.add({ what: "restore the bind mounts that hide the host's files from tasks",
+      severity: 'warning', everyMs, backoff: { firstMs: 100, maxMs: everyMs } }, () => this.#look())
   }
 
   start(): void {
-    this.#cancel = this.#clock.every(this.#parts.config.timers.reconcileSeconds * 1000, () => this.look())
-    this.look()
+    this.#loop.start()
+    this.#loop.run()
+  }
+
+  async close(): Promise<void> {
+    this.#loop.stop()
+    for (const watcher of this.#watchers.values()) watcher.close()
+    await this.#loop.settled()
   }
 
   /** Restores lost mounts if a file of the host, or of a task's root, has been replaced. */
-  look(): void {
-    try {
-      this.#look()
-    } catch (error) {
-      // For example, a link was replaced while it was being read. The next check sees the result.
-      this.#tell({ tasks: [], faults: [messageOf(error)] })
-    }
-  }
-
-  #look(): void {
-    if (this.#isClosed) return
-    if (this.#healing !== null) {
-      this.#isAsked = true
-      return
-    }
+  async #look(): Promise<void> {
     this.#watch()
     // A task in an image has its files mounted on its own layer, which nothing else changes.
     const running = this.#parts.state.tasks.list()
       .filter(task => isAttached(task) && task.image === null)
     const marks = new Map([...new Set([HOST_ROOT, ...running.map(rootOf)])].map(root => [root, markOf(root)]))
     const tasks = running.filter(task => marks.get(rootOf(task)) !== this.#marks.get(rootOf(task)))
-    const done = (): void => {
-      this.#marks.clear()
-      for (const [root, mark] of marks) this.#marks.set(root, mark)
-    }
-    if (tasks.length === 0) return done()
-    this.#healing = this.#heal(tasks.flatMap(task => mountedTask(this.#parts, task)))
-      .catch((error: Error) => ({ tasks: [], faults: [error.message] }))
-      .then(healed => {
-        this.#tell(healed)
-        if (healed.faults.length === 0) done() // otherwise the next check tries again
-        this.#healing = null
-        if (this.#isAsked) this.look()
-      })
-    this.#isAsked = false
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true
-    this.#cancel?.()
-    for (const watcher of this.#watchers.values()) watcher.close()
-    await this.#healing
+    if (tasks.length > 0) this.#report(await this.#heal(tasks.flatMap(task => mountedTask(this.#parts, task))))
+    this.#marks = marks
   }
 
   async #heal(workerData: MountedTask[]): Promise<MountsHealed> {
@@ -110,17 +79,14 @@ export class TaskMounts {
     })
   }
 
-  #tell({ faults, tasks }: MountsHealed): void {
+  /** @throws if a mount is still missing */
+  #report({ faults, tasks }: MountsHealed): void {
     if (tasks.length > 0) {
       this.#parts.log.info({ tasks: tasks.length, first: tasks[0] },
         'host files were replaced; restored the bind mounts of tasks')
     }
-    const [fault] = faults
-    if (fault === undefined) this.#once.forget('fault')
-    else if (this.#once.isNew('fault', fault)) {
-      this.#parts.log.warn({ faults: faults.length, first: fault },
-        'failed to restore bind mounts; tasks see host files instead of their own')
-    }
+    if (faults.length > 1) throw new Error(`${faults[0]} (and ${faults.length - 1} more)`)
+    if (faults.length > 0) throw new Error(faults[0])
   }
 
   /** Watches the host directories in which a file may be replaced. */
@@ -135,7 +101,7 @@ export class TaskMounts {
     for (const [key, folder] of wanted) {
       if (this.#watchers.has(key)) continue
       try {
-        const watcher = watch(folder, { persistent: false }, () => this.look())
+        const watcher = watch(folder, { persistent: false }, () => this.#loop.run())
         watcher.on('error', () => watcher.close())
         this.#watchers.set(key, watcher)
       } catch {
