@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import pino from 'pino'
 import { systemClock } from '../../src/base/clock.ts'
+import { Loops } from '../../src/base/loop.ts'
 import { RpcHandlers } from '../../src/cluster/rpc/handlers.ts'
 import { makeDrainCounters } from '../../src/cluster/services/tasks/drains.ts'
 import { parseConfig } from '../../src/daemon/common/config.ts'
@@ -42,8 +43,8 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     tunnel: { held: new Map() } } as never
   // A follower that fails would make the changes seem cheap.
   const log = pino({ level: 'error' }, { write(line) { throw new Error(line) } })
-  const base = { config, log, clock: { ...systemClock, every: () => () => {} },
-    handlers: new RpcHandlers(), state, plane }
+  const clock = { ...systemClock, every: () => () => {} }
+  const base = { config, log, clock, loops: new Loops({ clock, log }), handlers: new RpcHandlers(), state, plane }
   const changes = new Exclusive()
   const parts = {
     leases: new Leases(base, absent, changes),

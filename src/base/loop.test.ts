@@ -111,6 +111,16 @@ test('after a failure, a request waits for a short pause, but not for the whole 
   t.deepEqual(starts, [0, FAILURE_PAUSE_MS])
 })
 
+test('after resetBackoff(), the delays start again', t => {
+  const { clock, loop, starts, work } = setUp()
+  work.error = new Error('full')
+  loop.run()
+  clock.advance(3000)
+  loop.resetBackoff()
+  clock.advance(7000)
+  t.deepEqual(starts, [0, 1000, 3000, 7000, 8000, 10_000])
+})
+
 test('retries replace the interval, and are no further apart', t => {
   const { clock, loop, starts, work } = setUp({ everyMs: 3000 })
   work.error = new Error('full')

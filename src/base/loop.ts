@@ -44,7 +44,7 @@ export type LoopFault =
 
 /** `slowness` multiplies the times after which a loop is reported. */
 type Parts = Readonly<{ clock: Clock; log: Log; slowness?: number }>
-type Failure = Readonly<{ error: unknown; sinceMs: number; retryMs: number }>
+type Failure = Readonly<{ error: unknown; sinceMs: number }>
 type Running = { readonly beganMs: number; progressMs: number; stuckMs: number; isRepeated: boolean; errors: unknown[] }
 
 /** The loops of one daemon. */
@@ -82,6 +82,7 @@ class Loop {
   #pausedUntilMs = -Infinity
   /** Since the last pass that succeeded. */
   #failure: Failure | null = null
+  #retryMs = 0
   #loggedMessage: string | null = null
 
   constructor(parts: Parts, spec: LoopSpec, pass: Pass, onStop: () => void) {
@@ -147,6 +148,11 @@ class Loop {
     else if (this.#failure === null && !this.#stopping.signal.aborted) this.#failed(error)
   }
 
+  /** The work has changed, so that its next failure is retried as soon as a first one. */
+  resetBackoff(): void {
+    this.#retryMs = 0
+  }
+
   /** A long pass calls it before each step. It is stuck if that step takes `stuckMs`. */
   noteProgress(stuckMs = STUCK_MS): void {
     if (this.#running === null) return
@@ -183,17 +189,18 @@ class Loop {
   #succeeded(): void {
     if (this.#loggedMessage !== null) this.#parts.log.info({ work: this.#spec.what }, 'background work has recovered')
     this.#failure = null
+    this.#retryMs = 0
     this.#loggedMessage = null
   }
 
   #failed(error: unknown): void {
     const { clock, log } = this.#parts
     const { backoff = DEFAULT_BACKOFF, everyMs = Infinity, severity, what } = this.#spec
-    const [before, nowMs] = [this.#failure, clock.nowMs()]
-    const retryMs = Math.min(before === null ? backoff.firstMs : 2 * before.retryMs, backoff.maxMs, everyMs)
-    this.#failure = { error, retryMs, sinceMs: before?.sinceMs ?? nowMs }
+    const nowMs = clock.nowMs()
+    this.#retryMs = Math.min(Math.max(backoff.firstMs, 2 * this.#retryMs), backoff.maxMs, everyMs)
+    this.#failure = { error, sinceMs: this.#failure?.sinceMs ?? nowMs }
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + Math.min(backoff.firstMs, everyMs, FAILURE_PAUSE_MS))
-    this.request(retryMs)
+    this.request(this.#retryMs)
     if (this.#isExcused(this.#failure) || messageOf(error) === this.#loggedMessage) return
     this.#loggedMessage = messageOf(error)
     log[severity === 'warning' ? 'warn' : 'error']({ err: error }, `failed to ${what}; retrying`)

@@ -1,5 +1,6 @@
 // Requests for features above the level of the cluster.
 import test from 'ava'
+import { withLoops } from '../../base/loop.test-kit.ts'
 import { policySpec } from '../../cluster/policy/spec.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
 import { KubernetesObjects } from '../network/policy-tables/kubernetes.ts'
@@ -28,7 +29,7 @@ function setUp() {
   return {
     ...all,
     networks: new Networks(parts, { dump: async () => [] }, async () => {}),
-    policies: new Policies(parts),
+    policies: new Policies(withLoops(parts)),
     secrets: new Secrets(parts),
     /** It is down, and still counts. */
     downgrade: (level = 1) => putNode(all.put, 3, false, level),

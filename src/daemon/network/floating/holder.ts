@@ -4,6 +4,7 @@ import { sleep } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { supports } from '../../../cluster/features/level.ts'
 import { Election, type Standing } from '../../../cluster/floating/election.ts'
 import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
@@ -30,7 +31,7 @@ import { NodeFitness } from './node-fitness.ts'
 import { isObstacle, type LanDevice, type LanFacts, type Obstacle, placeOf } from './place.ts'
 import { makeGrantSaver, readGrants, saveGrants } from './saved-grants.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'modules'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'host' | 'modules'> & Readonly<{
   reconciler: Pick<HostReconciler, 'apply' | 'request' | 'settled'>
   ingress: Pick<Ingress, 'ports' | 'serves' | 'setClosed'>
   /** This node has taken an address. @param previous the ID of the last other holder that it knows */
@@ -39,7 +40,6 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'mo
 
 /** A node does not take an address for this long after the kernel has refused it. */
 const REFUSAL_MS = 30_000
-const SETUP_RETRY_MS = 1000
 /** For a handover, times `timers.failureDetectionMultiplier`. Long grants get at least `restartMs`, for a slow disk. */
 const WAIT = { maxMs: 2000, restartMs: 6000, pollMs: 10 } as const
 /**
@@ -54,12 +54,15 @@ export class FloatingHolder implements HostFeature {
   readonly takeovers = new Map<string, number>()
   readonly #parts: Parts
   readonly #once = new LogOnce()
+  readonly #setUps: Loop
   /** The interface that has each address. */
   readonly #devices = new Map<string, Pick<LanDevice, 'index'> & Partial<LanDevice>>()
   readonly #refusals = new Map<string, Readonly<{ atMs: number; text: string }>>()
   #places = new Map<string, LanDevice | Obstacle>()
   #host: LanFacts = { addresses: [], links: new Map(), routes: { 4: [], 6: [] } }
   #link: ClusterLink | null = null
+  /** The membership for which the election was last created. */
+  #begun: ClusterLink | null = null
   #election: Election | null = null
   #fitness: NodeFitness | null = null
   #lans: Lans | null = null
@@ -68,6 +71,7 @@ export class FloatingHolder implements HostFeature {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#setUps = parts.loops.add({ what: 'set up floating addresses', backoff: EVERY_SECOND }, () => this.#setUp())
   }
 
   get macs(): (string | null)[] {
@@ -164,7 +168,7 @@ export class FloatingHolder implements HostFeature {
     link.onMessage(FLOATING_MESSAGE, (from, bytes) => {
       if (link === this.#link) this.#election?.hear(from, bytes)
     })
-    void this.#setUp(link)
+    this.#setUps.run()
   }
 
   /** Has every address stay with its holder during a planned restart of this node. */
@@ -219,17 +223,11 @@ export class FloatingHolder implements HostFeature {
     return holds()
   }
 
-  async #setUp(link: ClusterLink): Promise<void> {
-    const { clock, log } = this.#parts
-    while (link === this.#link && !this.#isLeaving) {
-      try {
-        return await this.#begin(link)
-      } catch (err) {
-        if (this.#once.isNew('set up', messageOf(err)))
-          log.error({ err }, 'failed to set up floating addresses; retrying')
-        await sleep(clock, SETUP_RETRY_MS)
-      }
-    }
+  async #setUp(): Promise<void> {
+    const link = this.#link
+    if (link === null || link === this.#begun || this.#isLeaving) return
+    await this.#begin(link)
+    this.#begun = link
   }
 
   #savedGrants(): SavedGrants {
@@ -244,7 +242,7 @@ export class FloatingHolder implements HostFeature {
   }
 
   async #begin(link: ClusterLink): Promise<void> {
-    const { clock, config, host, ingress, reconciler } = this.#parts
+    const { clock, config, host, ingress, loops, reconciler } = this.#parts
     const { nodeId: self, records } = link
     await reconciler.apply() // it reads the interfaces
     const left = await leasedAddresses(host)
@@ -256,8 +254,8 @@ export class FloatingHolder implements HostFeature {
     this.#election?.stop()
     this.#lans?.close()
     const parts = { clock, config, link, placeOf: (address: string) => this.placeOf(address) }
-    const lans = this.#lans = new Lans({ ...parts, routes: () => this.#host.routes, onChange: () => this.#reassess(),
-      onError: (what, error) => this.#warn(what, error) })
+    const lans = this.#lans = new Lans({ ...parts, loops, routes: () => this.#host.routes,
+      onChange: () => this.#reassess(), onError: (what, error) => this.#warn(what, error) })
     const fitness = this.#fitness = new NodeFitness({ ...parts, lans, ports: ingress.ports })
     this.#election = new Election({
       self,

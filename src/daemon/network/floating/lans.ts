@@ -1,7 +1,7 @@
 // Watches each LAN on which this node could hold a floating address, and finds the other nodes there. A node's row has
 // only the addresses that the cluster uses, so the nodes send each other those that they have on other LANs.
-import type { Cancel } from '../../../base/clock.ts'
 import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { supports } from '../../../cluster/features/level.ts'
 import { batchesOf, encodeFloating } from '../../../cluster/floating/message.ts'
 import { FLOATING_ADDRESSES_MAX } from '../../../cluster/floating/rows.ts'
@@ -14,7 +14,7 @@ import type { Needs } from '../parts.ts'
 import { LAN_ROUND_MS, type LanState, LanWatch, type Witnesses } from './lan-watch.ts'
 import { isObstacle, type LanDevice, type Obstacle } from './place.ts'
 
-type Parts = Needs<'config' | 'clock'> & Readonly<{
+type Parts = Needs<'config' | 'loops'> & Readonly<{
   link: ClusterLink
   placeOf: (address: string) => LanDevice | Obstacle
   routes: () => HostFacts['routes']
@@ -33,7 +33,7 @@ export class Lans {
   /** By node, and by its address: the last round in which that counts. */
   readonly #shared = new Map<string, Map<string, number>>()
   #rounds = 0
-  #cancel: Cancel | undefined
+  #loop: Loop | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -45,10 +45,11 @@ export class Lans {
 
   /** No timer runs without floating addresses. */
   follow(): void {
-    const { clock, config, link } = this.#parts
+    const { config, link, loops } = this.#parts
     if (link.records.floating.size === 0) return this.close()
-    if (this.#cancel !== undefined) return
-    this.#cancel = clock.every(LAN_ROUND_MS * config.timers.failureDetectionMultiplier, () => this.#round())
+    const everyMs = LAN_ROUND_MS * config.timers.failureDetectionMultiplier
+    this.#loop ??= loops.add({ what: 'check the LANs of floating addresses', everyMs }, () => this.#round())
+    this.#loop.start()
   }
 
   hear(node: string, addresses: readonly string[]): void {
@@ -60,8 +61,8 @@ export class Lans {
   }
 
   close(): void {
-    this.#cancel?.()
-    this.#cancel = undefined
+    this.#loop?.stop()
+    this.#loop = undefined
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
     this.#shared.clear()

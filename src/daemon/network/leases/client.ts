@@ -4,8 +4,8 @@
 import { ConflictError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
 import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
@@ -22,7 +22,7 @@ import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { Attachment } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'changes'> & Readonly<{
   networks: Networks
   /** REQUEST_WAIT_MS, but for tests */
   waitMs: number
@@ -32,8 +32,6 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> &
 export const REQUEST_WAIT_MS = 10_000
 /** A reason against it that is still there after this is told. */
 const REASON_MS = 300
-/** After the tables have refused a write. */
-export const WRITE_RETRY_MS = 1000
 
 type Pending = Pick<Attachment, 'permitted'> & Readonly<{ wanted: string | null; given: () => void }>
 type Answer = Readonly<{ address: string; lease: string } | { reason: string }>
@@ -48,14 +46,15 @@ export class AddressClient {
   #changed = new Set<string>()
   /** Keys of the leases that may have another address than their endpoints. */
   readonly #moved = new Set<string>()
-  readonly #retry: Throttle
+  readonly #updates: Loop
+  readonly #moves: Loop
   #link: ClusterLink | null = null
-  #isRefused = false
-  #isSettling = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#retry = new Throttle(parts.clock, () => this.follow())
+    this.#updates = parts.loops.add({ what: 'write address requests', backoff: EVERY_SECOND }, () => this.#update())
+    this.#moves = parts.loops.add({ what: 'change the addresses of tasks' },
+      () => parts.changes.runInPass(this.#moves, () => this.#move()))
     this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
     followSubnets6(parts)
     followIngressSubnet(parts)
@@ -89,18 +88,12 @@ export class AddressClient {
 
   /** Rows, or tasks of this node, have changed. */
   follow(): void {
-    try {
-      this.#update()
-      this.#isRefused = false
-    } catch (err) {
-      if (!this.#isRefused) this.#parts.log.error({ err }, 'failed to write address requests; retrying')
-      this.#isRefused = true
-      this.#retry.callIn(WRITE_RETRY_MS)
-    }
+    this.#updates.run()
   }
 
   close(): void {
-    this.#retry.close()
+    this.#updates.stop()
+    this.#moves.stop()
   }
 
   /** @throws if the tables refuse the requests; the next call tries them again */
@@ -246,24 +239,20 @@ export class AddressClient {
   /** Endpoints whose lease is of another address now get that. */
   #settle(): void {
     for (const key of this.#moved) if (this.#movesOf(key).length === 0) this.#moved.delete(key)
-    if (this.#isSettling || this.#moved.size === 0) return
-    this.#isSettling = true
-    const { log } = this.#parts
-    // Surely: were it refused, nobody would ask again.
-    void this.#parts.changes.runSurely(async () => {
-      // This also visits the leases that move meanwhile. The reconciler completes what fails.
-      for (const key of this.#moved) {
-        this.#moved.delete(key)
-        for (const { address, endpoint, task } of this.#movesOf(key)) {
-          await renumber(this.#parts, this.#parts.networks, task, endpoint, address)
-            .catch(err => log.error({ task: task.name, err }, 'failed to change the address of a task'))
-        }
+    if (this.#moved.size > 0) this.#moves.run()
+  }
+
+  /** It also visits the leases that move meanwhile. The reconciler completes what fails. */
+  async #move(): Promise<void> {
+    const { log, networks } = this.#parts
+    for (const key of this.#moved) {
+      this.#moved.delete(key)
+      for (const { address, endpoint, task } of this.#movesOf(key)) {
+        this.#moves.noteProgress()
+        await renumber(this.#parts, networks, task, endpoint, address)
+          .catch(err => log.error({ task: task.name, err }, 'failed to change the address of a task'))
       }
-      this.#isSettling = false
-    }).catch(err => {
-      this.#isSettling = false
-      log.error({ err }, 'failed to change the addresses of tasks')
-    })
+    }
   }
 
   #movesOf(key: string): (TaskEndpoint & { address: string })[] {

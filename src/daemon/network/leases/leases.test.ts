@@ -5,6 +5,8 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { LimitError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { EVERY_SECOND } from '../../../base/loop.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { runFileInVirtualTime } from '../../../base/virtual-time.test-kit.ts'
 import { FREE_DELAY_MS } from '../../../cluster/leases/allocator.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
@@ -20,7 +22,6 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
-import { WRITE_RETRY_MS } from './client.ts'
 import { LEASE_WRITES_MAX, Leases } from './leases.ts'
 
 runFileInVirtualTime()
@@ -102,7 +103,7 @@ class Node {
     const parts = { log: pino({ level: 'silent' }), state: this.state, clock: world.clock,
       config: { addresses: { restSeconds: REST_SECONDS } } }
     const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm', ...world.records.networks.get('net') }) }
-    this.leases = new Leases(parts, networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
+    this.leases = new Leases(withLoops(parts), networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
   }
 
   /** As `tapmesh run` does it; answers the address. */
@@ -350,7 +351,7 @@ test('refused leases are written again after a pause, without another change', a
   world.write('m', [{ table: TABLE_SERVICE, key: 'web',
     value: encodeRow({ spec, version: 1, generation: 1, createdAt: 1, updatedAt: 1 }) }])
   await world.pass(0)
-  await world.pass(WRITE_RETRY_MS - 1)
+  await world.pass(EVERY_SECOND.firstMs - 1)
   t.deepEqual([world.refusals, world.held()], [1, {}])
   world.fullTable = null
   world.clock.advance(1)
@@ -367,6 +368,6 @@ test('a refused request fails its command, and a refused background write is rep
   await world.pass(0)
   t.is(world.records.requests.size, 1)
   world.fullTable = null
-  world.clock.advance(WRITE_RETRY_MS)
+  world.clock.advance(EVERY_SECOND.firstMs)
   t.is(world.records.requests.size, 0)
 })

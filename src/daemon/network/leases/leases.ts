@@ -1,15 +1,15 @@
 // Addresses in networks of the cluster, both sides of it: as a manager this node gives them, and
 // for its own tasks it asks for them.
 import { parseAddress, parsePrefix } from '../../../base/ip.ts'
-import { Throttle } from '../../../base/throttle.ts'
+import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { parseLeaseKey, TABLE_LEASE } from '../../../cluster/services/rows.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
-import { AddressClient, REQUEST_WAIT_MS, WRITE_RETRY_MS } from './client.ts'
+import { AddressClient, REQUEST_WAIT_MS } from './client.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane'>
 
 /** Of one step, beside those that people wait for: each is signed here and verified by every node, in one go. */
 export const LEASE_WRITES_MAX = 64
@@ -17,54 +17,41 @@ export const LEASE_WRITES_MAX = 64
 export class Leases {
   readonly client: AddressClient
   readonly #parts: Parts
-  readonly #steps: Throttle
-  /** Set from a refused write until a step succeeds. */
-  #retryAtMs: number | null = null
-  #isClosed = false
+  readonly #steps: Loop
 
   constructor(parts: Parts, networks: Networks, changes: Exclusive, waitMs = REQUEST_WAIT_MS) {
     this.client = new AddressClient({ ...parts, networks, changes, waitMs })
     this.#parts = parts
-    this.#steps = new Throttle(parts.clock, () => this.#allocate())
+    this.#steps = parts.loops.add({ what: 'write address leases', backoff: EVERY_SECOND }, () => this.#allocate())
   }
 
   /** Rows, or the state of the tables, have changed. */
   follow(): void {
-    this.#allocate()
+    this.#steps.run()
     this.client.follow()
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#steps.close()
+    this.#steps.stop()
     this.client.close()
   }
 
   /** On a manager: steps the lease book for the networks whose addresses it gives, and writes the result. */
   #allocate(): void {
     const { clock, config, log, state: { link } } = this.#parts
-    if (this.#isClosed || link === null || !link.isManager || !link.replica.may('allocate')) return
-    const waitMs = (this.#retryAtMs ?? -Infinity) - clock.nowMs()
-    if (waitMs > 0) return this.#steps.callIn(waitMs)
+    if (link === null || !link.isManager || !link.replica.may('allocate')) return
     const wallMs = clock.wallMs()
     const { failures, moved, nextMs, writes } =
       link.records.leaseBook.step(link.nodeId, wallMs, config.addresses.restSeconds * 1000, LEASE_WRITES_MAX)
     for (const [network, err] of failures) log.error({ network, err }, 'address allocation failed for a network')
-    try {
-      if (writes.length > 0) {
-        link.write(writes.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value && encodeRow(value) })))
-      }
-    } catch (err) {
-      if (this.#retryAtMs === null) log.error({ err }, 'failed to write address leases; retrying')
-      this.#retryAtMs = clock.nowMs() + WRITE_RETRY_MS
-      return this.#steps.callIn(WRITE_RETRY_MS)
+    if (writes.length > 0) {
+      link.write(writes.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value && encodeRow(value) })))
     }
-    this.#retryAtMs = null
     for (const { address, before, key } of moved) {
       const { subnet } = link.records.networks.get(parseLeaseKey(key)!.network)!
       if (!parsePrefix(subnet).contains(parseAddress(before))) continue // the network has a new subnet
       log.warn({ lease: key, before, address }, 'duplicate address; the newer lease was reassigned')
     }
-    this.#steps.callIn(nextMs - wallMs)
+    this.#steps.request(nextMs - wallMs)
   }
 }

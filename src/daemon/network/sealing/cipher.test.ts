@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import { makeCluster, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
 import { hasCipher, OWN_LABELS } from '../../../cluster/features/node-labels.ts'
@@ -46,7 +47,7 @@ test('without the cipher a node holds no key, not even a saved one, and refuses 
     plane: { publisher: { publishKeys() {} }, tunnel: { sockets: { senders: [0] } },
       datapath: { workers: 1, sealing: new SealingStore({ directory: null }) } } }
   const start = (hasCipher: boolean) => {
-    const keys = new NetworkKeys({ ...parts, clock: new FakeClock(NOW_MS), version: '' },
+    const keys = new NetworkKeys(withLoops({ ...parts, clock: new FakeClock(NOW_MS), version: '' }),
       { identity, records, nodeId: 'n1' }, hasCipher)
     const [row] = keys.serve(new Set(['id'])).values()
     keys.close()

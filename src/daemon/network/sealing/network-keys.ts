@@ -3,8 +3,8 @@
 // decides which keys to hold.
 import { randomBytes } from 'node:crypto'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
+import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import { Turns } from '../../../base/turns.ts'
 import { noticeOf } from '../../../cluster/identity/keyring.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
@@ -38,7 +38,7 @@ const CALLS_AT_ONCE = 4
 /** How long a task waits for the key of its network. */
 const KEY_WAIT_MS = 8000
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane'>
 type Link = Pick<ClusterLink, 'identity' | 'nodeId' | 'records' | 'rpc'>
 /** `atMs` is the time of the next request; Infinity while one is pending. */
 type Lack = { atMs: number; gapMs: number; fault: string | null }
@@ -51,7 +51,7 @@ export class NetworkKeys implements SealingLink {
   readonly #path: string
   readonly #holder: KeyHolder
   readonly #saver: Saver
-  readonly #looks: Throttle
+  readonly #looks: Loop
   readonly #calls = new Turns(CALLS_AT_ONCE)
   readonly #closing = new AbortController()
   readonly #lacks = new Map<string, Lack>()
@@ -79,7 +79,7 @@ export class NetworkKeys implements SealingLink {
     this.#holder = new KeyHolder(this.#saved, () => randomBytes(SALT_OCTETS).toString('hex'))
     this.#saver = new Saver({ path: this.#path, clock, log, unsaved,
       write: () => disk.run(() => save(config.paths.state, this.#holder.keys)) })
-    this.#looks = new Throttle(clock, () => {
+    this.#looks = parts.loops.add({ what: 'update the keys of encrypted networks', backoff: EVERY_SECOND }, () => {
       const hasInstalled = this.#noteInstalled()
       if (this.#step() || hasInstalled) parts.plane.publisher.publishKeys()
     })
@@ -141,7 +141,7 @@ export class NetworkKeys implements SealingLink {
 
   close(): void {
     this.#closing.abort()
-    this.#looks.close()
+    this.#looks.stop()
     this.#saver.close()
   }
 
@@ -181,7 +181,7 @@ export class NetworkKeys implements SealingLink {
     const { promise, resolve } = Promise.withResolvers<void>()
     const waiter = { network, resolve }
     this.#waiting.add(waiter)
-    this.#looks.callIn(0)
+    this.#looks.request(0)
     return settlesWithin(promise, KEY_WAIT_MS).finally(() => this.#waiting.delete(waiter))
   }
 
@@ -227,7 +227,7 @@ export class NetworkKeys implements SealingLink {
     }
     holder.step(this.#parts.clock.nowMs(), networks, notice)
     for (const { network, resolve } of this.#waiting) if (holder.keys.some(key => key.network === network)) resolve()
-    if (holder.keys.length + lacking.length > 0) this.#looks.callIn(LOOK_MS)
+    if (holder.keys.length + lacking.length > 0) this.#looks.request(LOOK_MS)
     if (holder.keys === this.#saved) return false
     this.#saved = holder.keys
     this.#saver.saveSurely()
@@ -240,7 +240,7 @@ export class NetworkKeys implements SealingLink {
     const { signal } = this.#closing
     const lack = this.#lacks.get(network.id) ?? { atMs: -Infinity, gapMs: AGAIN_MS.first, fault: null }
     this.#lacks.set(network.id, lack)
-    if (clock.nowMs() < lack.atMs) return this.#looks.callIn(lack.atMs - clock.nowMs())
+    if (clock.nowMs() < lack.atMs) return this.#looks.request(lack.atMs - clock.nowMs())
     lack.atMs = Infinity
     try {
       await this.#calls.run(() => link.rpc.anyManager(async line => {
@@ -261,6 +261,6 @@ export class NetworkKeys implements SealingLink {
     }
     lack.atMs = clock.nowMs() + lack.gapMs
     lack.gapMs = Math.min(AGAIN_MS.max, 2 * lack.gapMs)
-    this.#looks.callIn(0)
+    this.#looks.request(0)
   }
 }

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { makeRing, rotate } from '../../../cluster/identity/keyring.ts'
 import { deriveNetworkKey, deriveTunnelKey } from '../../../cluster/sealing/keys.ts'
 import type { SealingRow } from '../../../cluster/sealing/rows.ts'
@@ -106,7 +107,7 @@ export class RestartingNode {
     const { sourcePorts, workers } = this.#spec
     const sealings = (): unknown => this.sealings
     const keys = this.#keys ??= new NetworkKeys({
-      config: { paths: { state: this.state } }, log, clock: this.clock,
+      config: { paths: { state: this.state } }, ...withLoops({ log, clock: this.clock }),
       state: { disk: { run: job => job() }, unsaved: new Map(), networks: new Map([['net', { vni: VNI }]]) },
       plane: { publisher: this.publisher, tunnel: { sockets: { senders: Array(sourcePorts) } },
         datapath: { workers, sealing: this.store, generation: Infinity } },

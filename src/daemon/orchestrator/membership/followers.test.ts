@@ -2,13 +2,16 @@ import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
 import { LimitError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { EVERY_SECOND } from '../../../base/loop.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { FOLLOW_RETRY_MS, Followers, where } from './followers.ts'
+import { Followers, where } from './followers.ts'
 
 function partsOf() {
   const errors: string[] = []
-  return { clock: new FakeClock(), errors, log: { error: ({ err }) => errors.push(err.message) } }
+  return withLoops({ clock: new FakeClock(), errors, log: { info() {}, error: ({ err }) => errors.push(err.message) } })
 }
 
 test('a follower runs once for the changes of a turn, and only for its inputs', async t => {
@@ -55,11 +58,13 @@ test('a follower whose write is refused is logged once and retried, and the othe
   const followers = new Followers({} as ClusterLink,
     [{ follow: write, inputs: () => [] }, { follow: () => runs.push('next'), inputs: () => [] }], parts)
   followers.start()
+  t.like(parts.loops.faults(), [{ error: { message: 'full' } }])
   for (let count = 0; count < 5; count += 1) {
-    parts.clock.advance(FOLLOW_RETRY_MS)
-    await turn()
+    parts.clock.advance(EVERY_SECOND.firstMs)
+    await nextTurn()
   }
   t.deepEqual([runs, parts.errors], [['writer', 'next', 'writer', 'writer'], ['full']])
+  t.deepEqual(parts.loops.faults(), [])
 })
 
 test('any other error of a follower is not caught', t => {

@@ -1,15 +1,13 @@
 // The parts of the daemon that act on cluster rows, and which changes each of them is run for.
 import { isDeepStrictEqual } from 'node:util'
-import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError } from '../../../base/errors.ts'
-import type { Log } from '../../../base/log.ts'
+import { EVERY_SECOND, type Loop, type Loops } from '../../../base/loop.ts'
+import { nextTurn } from '../../../base/next-turn.ts'
 import { StorageError } from '../../../base/storage-error.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import type { Watcher } from '../../../base/watched-map.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 
-export const FOLLOW_RETRY_MS = 1000
 /** What a refused write throws. After any other error the follower's state is unknown, and the daemon must restart. */
 const REFUSALS = [ConflictError, LimitError, StorageError]
 
@@ -35,20 +33,20 @@ export class Followers {
   readonly #link: ClusterLink
   readonly #all: readonly Follower[]
   readonly #due: Set<Follower>
-  readonly #log: Log
-  readonly #retry: Throttle
-  /** Those whose last run has failed. */
-  readonly #failing = new Set<Follower>()
+  readonly #retries: Loop
   #unwatch: (() => void)[] | null = null
   #pass: NodeJS.Immediate | undefined
   #isStopped = false
 
-  constructor(link: ClusterLink, all: readonly Follower[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
+  constructor(link: ClusterLink, all: readonly Follower[], { loops }: Readonly<{ loops: Loops }>) {
     this.#link = link
     this.#all = all
     this.#due = new Set(all)
-    this.#log = log
-    this.#retry = new Throttle(clock, () => this.schedule())
+    // The followers run outside the loop, which would catch the errors that must stop the daemon.
+    this.#retries = loops.add({ what: 'apply a change of the cluster', backoff: EVERY_SECOND }, () => {
+      this.schedule()
+      return nextTurn()
+    })
   }
 
   get isScheduled(): boolean {
@@ -78,7 +76,7 @@ export class Followers {
     for (const unwatch of this.#unwatch ?? []) unwatch()
     this.#unwatch = null
     clearImmediate(this.#pass)
-    this.#retry.close()
+    this.#retries.stop()
   }
 
   #run(): void {
@@ -90,13 +88,10 @@ export class Followers {
   #runOne(follower: Follower): void {
     try {
       follower.follow(this.#link)
-      this.#failing.delete(follower)
     } catch (err) {
       if (!REFUSALS.some(kind => err instanceof kind)) throw err
-      if (!this.#failing.has(follower)) this.#log.error({ err }, 'failed to apply a change of the cluster; retrying')
-      this.#failing.add(follower)
       this.#due.add(follower)
-      this.#retry.callIn(FOLLOW_RETRY_MS)
+      this.#retries.fail(err)
     }
   }
 }

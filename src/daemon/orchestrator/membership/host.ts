@@ -9,7 +9,9 @@ import type { Follower } from './followers.ts'
 
 export type ClusterEvent = Readonly<{ what: string; name: string; detail: unknown }>
 
-export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'changes'> & Readonly<{
+type Shared = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state' | 'plane' | 'changes'>
+
+export type ClusterHost = Shared & Readonly<{
   networks: Networks
   shared: SharedNetworks
   version: string

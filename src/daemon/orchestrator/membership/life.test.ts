@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { ConflictError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { makeCluster, makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
@@ -31,7 +32,7 @@ async function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): Promi
   const log = pino({ level: 'silent' })
   const parts = { state: { pathMtu: null, disk: new Disk(), unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
     config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: {} } }
-  const host = { ...parts, log, clock, followers: [], notify() {} } as unknown as ClusterHost
+  const host = { ...parts, ...withLoops({ log, clock }), followers: [], notify() {} } as unknown as ClusterHost
   const life = new ClusterLife(host, manager, () => {})
   t.teardown(async () => {
     await life.close()

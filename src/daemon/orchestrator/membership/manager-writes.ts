@@ -1,8 +1,6 @@
 // Connects the agreement of the managers to this node's tables, disk and connections.
 import { randomInt } from 'node:crypto'
-import { messageOf } from '../../../base/errors.ts'
-import { LogOnce } from '../../../base/log-once.ts'
-import { Throttle } from '../../../base/throttle.ts'
+import { EVERY_SECOND, LONG_STUCK_MS, type Loop } from '../../../base/loop.ts'
 import { Agreement } from '../../../cluster/agreement/agreement.ts'
 import { BackgroundWrites } from '../../../cluster/agreement/background.ts'
 import { AGREEMENT_COUNTERS } from '../../../cluster/agreement/parts.ts'
@@ -35,21 +33,19 @@ type Membership =
 export class ManagerWrites {
   readonly agreement: Agreement
   readonly counters = zeroCounters(AGREEMENT_COUNTERS)
-  readonly #host: ClusterHost
   readonly #cluster: Membership
   readonly #background: BackgroundWrites
   readonly #closing = new AbortController()
-  readonly #once = new LogOnce()
-  readonly #soon: Throttle
+  readonly #maintenance: Loop
   #isIdle = false
 
   constructor(host: ClusterHost, cluster: Membership, store: VoteStore, handlers: RpcHandlers) {
     const { clock, log } = host
     const { node, nodeId, records, rpc } = cluster
     const closing = this.#closing.signal
-    this.#host = host
     this.#cluster = cluster
-    this.#soon = new Throttle(clock, () => void this.#maintain())
+    this.#maintenance = host.loops.add({ what: 'agree with the other managers', severity: 'warning',
+      backoff: EVERY_SECOND, callsPeers: true, signal: closing }, () => this.#maintain())
     const calls = new AgreementCalls({ nodeId, rpc, closing,
       handle: (from, request) => this.agreement.handle(from, request).finally(() => this.#wake()) })
     handlers.register('agreement', calls.serve)
@@ -107,9 +103,9 @@ export class ManagerWrites {
 
   start(): void {
     const { nodes, removed, roles, settings, voters } = this.#cluster.records
-    this.#soon.callIn(MAINTAIN_MS)
+    this.#maintenance.request(MAINTAIN_MS)
     for (const table of [removed, voters]) table.watch(() => this.#wake())
-    for (const table of [nodes, roles, settings]) table.watch(() => this.#soon.callIn(0))
+    for (const table of [nodes, roles, settings]) table.watch(() => this.#maintenance.request(0))
   }
 
   /** See ClusterLink.write(). */
@@ -127,14 +123,13 @@ export class ManagerWrites {
 
   /** Call it before the tables close. */
   close(): void {
-    this.#soon.close()
     this.#closing.abort()
     this.agreement.close()
   }
 
   /** The delay is random, so that the managers do not all complete the same entry at once. */
   #wake(): void {
-    if (this.#isIdle) this.#soon.callIn(randomInt(MAINTAIN_MS))
+    if (this.#isIdle) this.#maintenance.request(randomInt(MAINTAIN_MS))
     this.#isIdle = false
   }
 
@@ -143,14 +138,10 @@ export class ManagerWrites {
     this.#isIdle = false
     const maintained = isActive ? this.agreement.maintain() : undefined
     this.#isIdle = isActive && this.agreement.isIdle
-    this.#soon.callIn(this.#isIdle ? IDLE_MAINTAIN_MS : MAINTAIN_MS)
-    try {
-      await maintained
-      if (isActive && mustUnmark(this.#cluster, this.#cluster.node.tables)) await this.#cluster.unmarkRows()
-    } catch (err) {
-      this.#wake()
-      if (this.#closing.signal.aborted || !this.#once.isNew('voters', messageOf(err))) return
-      this.#host.log.warn({ reason: messageOf(err) }, 'failed to agree with the other managers; retrying')
-    }
+    this.#maintenance.request(this.#isIdle ? IDLE_MAINTAIN_MS : MAINTAIN_MS)
+    await maintained
+    if (!isActive || !mustUnmark(this.#cluster, this.#cluster.node.tables)) return
+    this.#maintenance.noteProgress(LONG_STUCK_MS)
+    await this.#cluster.unmarkRows()
   }
 }

@@ -4,6 +4,7 @@ import test from 'ava'
 import { pino } from 'pino'
 import { sleep } from '../../../base/clock.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { makeRandom, pick } from '../../../base/prng.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { JoinAuthority } from '../../../cluster/identity/join-authority.ts'
@@ -92,7 +93,7 @@ class SimulatedNode {
     const keys = { follow: () => {}, fetchFrom: async () => {},
       rotateSecrets: () => ({ table: 'cluster', key: 'secrets', value: null }) } as unknown as KeyRotation
     this.roles = new RoleChanges({ cluster, identity, closing: this.#closing.signal,
-      host: { clock, log, copyContents, state: { disk: { lastJob: null } } } } as
+      host: withLoops({ clock, log, copyContents, state: { disk: { lastJob: null } } }) } as
       unknown as TrustParts, keys, () => {})
     this.handlers = new RpcHandlers()
     void new JoinAuthority(this.handlers, { clock, identity: () => this.identity, roles: this.roles.grant,

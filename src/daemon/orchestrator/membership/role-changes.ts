@@ -1,9 +1,8 @@
 // Carries out promotions and demotions, on the node concerned and on the manager that it asks. The rules are in
 // cluster/identity/roles.ts. Every step follows from the rows and the identity on disk, so a restart resumes it.
 import { createHash } from 'node:crypto'
-import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
-import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import { ConflictError, TapmeshError } from '../../../base/errors.ts'
+import { LONG_STUCK_MS, type Loop } from '../../../base/loop.ts'
 import { BACKDATE_MS } from '../../../cluster/identity/ca.ts'
 import { requestRole } from '../../../cluster/identity/join-answers.ts'
 import type { RoleGrant } from '../../../cluster/identity/join-authority.ts'
@@ -21,7 +20,8 @@ import { roleWrite } from './role-decisions.ts'
 import { specVersionOf } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
 
-const RETRY_MS = { first: 100, max: 5000 }
+/** The first attempts may arrive before the decision does. */
+const BACKOFF = { firstMs: 100, maxMs: 5000 }
 /** The row of another manager may arrive after the decision. */
 export const NO_MANAGER_MS = 5000
 
@@ -29,18 +29,16 @@ export class RoleChanges {
   readonly #parts: TrustParts
   readonly #keys: KeyRotation
   readonly #onCertificate: () => void
-  readonly #alarm: Alarm
-  readonly #once = new LogOnce()
-  #retryMs = RETRY_MS.first
+  readonly #loop: Loop
   #isBegun = false
-  #isBusy = false
   #noManagerSinceMs: number | null = null
 
   constructor(parts: TrustParts, keys: KeyRotation, onCertificate: () => void) {
     this.#parts = parts
     this.#keys = keys
     this.#onCertificate = onCertificate
-    this.#alarm = makeAlarm(parts.host.clock)
+    this.#loop = parts.host.loops.add({ what: 'change the role of this node', severity: 'warning', backoff: BACKOFF,
+      callsPeers: true, signal: parts.closing }, () => this.#look())
   }
 
   get own(): RoleState {
@@ -58,14 +56,10 @@ export class RoleChanges {
 
   /** The decision about this node may have changed. */
   follow(): void {
-    if (!this.#isBegun || pendingRole(this.own) === undefined) return
-    this.#retryMs = RETRY_MS.first
+    if (!this.#isBegun) return
     this.#noManagerSinceMs = null
-    this.#alarm.set(0, () => void this.#look())
-  }
-
-  close(): void {
-    this.#alarm.clear()
+    this.#loop.resetBackoff()
+    this.#loop.request()
   }
 
   /** Cancels the demotion of this node, which still has everything that a manager needs. */
@@ -87,29 +81,17 @@ export class RoleChanges {
   // ---- on the node that changes its role ----
 
   async #look(): Promise<void> {
-    const { closing, host: { log } } = this.#parts
     const role = pendingRole(this.own)
-    if (this.#isBusy || role === undefined || closing.aborted) return
-    this.#isBusy = true
-    try {
-      if (this.#isLastManager()) {
-        this.remain()
-        log.warn('demotion canceled, because the cluster has no other manager')
-      } else if (role === 'manager' && this.own.certified === 'manager') {
-        await this.#copy()
-      } else {
-        await this.#take(role)
-      }
-    } catch (error) {
-      // The first attempts may arrive before the decision does.
-      if (this.#retryMs === RETRY_MS.max && !closing.aborted && this.#once.isNew('role', messageOf(error))) {
-        log.warn({ role, err: error }, 'failed to change the role of this node; will retry')
-      }
+    if (role === undefined) return
+    if (this.#isLastManager()) {
+      this.remain()
+      this.#parts.host.log.warn('demotion canceled, because the cluster has no other manager')
+    } else if (role === 'manager' && this.own.certified === 'manager') {
+      await this.#copy()
+    } else {
+      await this.#take(role)
     }
-    this.#isBusy = false
-    if (closing.aborted) return
-    this.#alarm.set(this.#retryMs, () => void this.#look())
-    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS.max)
+    this.#loop.request(BACKOFF.firstMs) // the decision may have changed meanwhile
   }
 
   #isLastManager(): boolean {
@@ -138,7 +120,6 @@ export class RoleChanges {
     await host.state.disk.lastJob // a promotion must not start while the files of a demotion are erased
     if (closing.aborted) return
     cluster.publishRole(role === 'manager')
-    this.#once.forget('role')
     host.log.info({ role }, 'role of this node changed')
     if (role === 'manager') await this.#copy()
   }
@@ -151,6 +132,7 @@ export class RoleChanges {
       isCopying !== true && (role === 'manager' || isSteppingDown(records.roleOf(id))))
     const reachable = sources.filter(([, { hidden }]) => !hidden)
     if (reachable.length === 0 && sources.length > 0) throw new ConflictError('no manager with the secrets is reachable')
+    this.#loop.noteProgress(LONG_STUCK_MS)
     for (const [id] of reachable) await host.copyContents(id)
     if (!closing.aborted) cluster.publishRole(false)
   }

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { OWN_HOST } from '../../../base/own-address.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import { makeCluster, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
@@ -19,7 +20,8 @@ function hostOf(t: ExecutionContext, onChange: (change: { link?: ClusterLife | n
   const state = mkdtempSync(join(tmpdir(), 'tapmesh-stop-'))
   t.teardown(() => rmSync(state, { recursive: true }))
   return {
-    log: pino({ level: 'silent' }), clock: new FakeClock(NOW_MS), version: '', followers: [], notify() {},
+    ...withLoops({ log: pino({ level: 'silent' }), clock: new FakeClock(NOW_MS) }),
+    version: '', followers: [], notify() {},
     devices: async () => [], advertise: async () => async () => {}, changes: { run: (change: () => unknown) => change() },
     shared: { follow() {} }, state: { pathMtu: null, disk: new Disk(), unsaved: new Map(), set: onChange },
     plane: { underlay: { address: OWN_HOST }, underlayFault: null, tunnel: { hearProbes() {} } },

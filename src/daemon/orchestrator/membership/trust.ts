@@ -2,6 +2,7 @@
 // certificate renewal.
 import type { Cancel } from '../../../base/clock.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { renewalDueMs } from '../../../cluster/identity/certificates.ts'
 import { type Identity, joinToken } from '../../../cluster/identity/identity.ts'
 import { isRotator } from '../../../cluster/identity/keyring.ts'
@@ -49,9 +50,10 @@ export class ClusterTrust {
   readonly #out = Promise.withResolvers<void>()
   readonly #once = new LogOnce()
   readonly #closing = new AbortController()
-  readonly #cancelLooks: Cancel
+  readonly #looks: Loop
+  /** The work that calls other nodes, which must not delay the rest. */
+  readonly #calls: Loop
   #cancelSoon: Cancel | undefined
-  #isBusy = false
   #sweepAfterMs = 0
 
   /** @param onRemoved called once, when the cluster reports that this node is no longer a member */
@@ -78,10 +80,16 @@ export class ClusterTrust {
     }
     // A demoted manager erases its keys on this response.
     handlers.holdResponses('role', () => host.state.disk.lastJob)
-    this.#cancelLooks = host.clock.every(LOOK_MS, () => {
-      this.#reconcile()
+    const schedule = { everyMs: LOOK_MS, backoff: { firstMs: LOOK_MS, maxMs: LOOK_MS }, signal: parts.closing }
+    this.#looks = host.loops.add({ ...schedule, what: 'advance the rotation of keys' }, () => {
+      this.#advance()
       this.reconnection.poll()
     })
+    this.#calls = host.loops.add(
+      { ...schedule, what: 'update the keys and the certificate of this node', severity: 'warning', callsPeers: true },
+      () => this.#attend().catch((error: Error) => this.#failed(error)))
+    this.#looks.start()
+    this.#calls.start()
   }
 
   get identity(): Identity {
@@ -169,21 +177,19 @@ export class ClusterTrust {
 
   close(): void {
     this.#closing.abort()
-    this.#cancelLooks()
     this.#cancelSoon?.()
-    this.roles.close()
     this.server.close()
     this.#identity.close()
   }
 
   #reconcile(): void {
+    this.#advance()
+    this.#calls.run()
+  }
+
+  #advance(): void {
     this.keys.advance()
     this.#endDeparted(true)
-    if (this.#isBusy) return
-    this.#isBusy = true
-    void this.#attend()
-      .catch(error => this.#failed(error as Error))
-      .finally(() => { this.#isBusy = false })
   }
 
   async #attend(): Promise<void> {
@@ -206,10 +212,7 @@ export class ClusterTrust {
     }
   }
 
-  /**
-   * Requests for keys and certificates are retried, so most failures are not logged. But a certificate that is due
-   * locks this node out when it expires: that is logged, once for each reason.
-   */
+  /** A certificate that is due locks this node out when it expires, so that is logged at once. */
   #failed(error: Error): void {
     const { clock, log } = this.#host
     const { certificate } = this.identity
@@ -217,10 +220,11 @@ export class ClusterTrust {
     // Managers that a forced new cluster has deposed may have removed this node on their side.
     const by = error instanceof RpcError && error.reason === 'removed-member' ? String(error.facts['from'] ?? '') : null
     const { nodes } = this.#cluster.records
-    if (by !== null && !this.#cluster.steppingDown(true).some(({ id }) => nodes.get(id)?.name === by)) this.#removed(by)
-    else if (clock.wallMs() < renewalDueMs(certificate) || !this.#once.isNew('renewal', error.message)) {
-      log.debug({ err: error }, 'failed to fetch keys; will retry')
-    } else {
+    if (by !== null && !this.#cluster.steppingDown(true).some(({ id }) => nodes.get(id)?.name === by)) {
+      return this.#removed(by)
+    }
+    this.#calls.fail(error)
+    if (clock.wallMs() >= renewalDueMs(certificate) && this.#once.isNew('renewal', error.message)) {
       log.warn({ err: error, until: new Date(certificate.notAfterMs).toISOString() },
         'failed to renew the node certificate')
     }

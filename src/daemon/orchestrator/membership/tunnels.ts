@@ -2,7 +2,7 @@
 // and their results are reported by gossip. It logs when a tunnel closes, and when it opens again.
 import { randomInt } from 'node:crypto'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
-import type { Cancel } from '../../../base/clock.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { WatchedMap } from '../../../base/watched-map.ts'
@@ -58,7 +58,7 @@ export class ClusterTunnels {
   #isClosed = false
   readonly #unanswered = new Unanswered()
   readonly #roundTrips = new BaseRoundTrips()
-  #stopLooking: Cancel | undefined
+  #looks: Loop | undefined
 
   /** @param closed gets the names of the nodes that have faults() */
   constructor(host: ClusterHost, node: ClusterNode, name: string, closed: WatchedMap<true>) {
@@ -76,12 +76,13 @@ export class ClusterTunnels {
 
   start(): void {
     this.#host.plane.tunnel.hearProbes(heard => this.#arrived(heard))
-    this.#stopLooking = this.#host.clock.every(TRAFFIC_MS, () => {
+    this.#looks = this.#host.loops.add({ what: 'watch the traffic of the tunnels', everyMs: TRAFFIC_MS }, () => {
       const traffic = this.#host.plane.tunnel.traffic.rows()
       this.#lookAtSilent(traffic)
       this.#publishRoundTrips(traffic)
       this.onTraffic(traffic)
     })
+    this.#looks.start()
   }
 
   /** Probe the tunnels to `ends`. @param peers all nodes, also those that are down or restarting */
@@ -179,7 +180,7 @@ export class ClusterTunnels {
   close(): void {
     this.#isClosed = true
     this.#alarm.clear()
-    this.#stopLooking?.()
+    this.#looks?.stop()
     this.#host.plane.tunnel.hearProbes(() => {})
   }
 

@@ -1,5 +1,6 @@
 // What the rows of services record about policies.
 import test from 'ava'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
 import { reversal } from '../../../cluster/services/rollout/changes.ts'
@@ -134,7 +135,7 @@ test('many services are marked in small writes, which are not each waited for on
       sizes.push(writes.length)
       if (hasMajority) write(writes)
     }
-    t.deepEqual([await new ServiceMarker(parts).mark(link, ids), sizes], [[], expected])
+    t.deepEqual([await new ServiceMarker(withLoops(parts)).mark(link, ids), sizes], [[], expected])
   }
   t.deepEqual(ids.flatMap(id => markWrites(records, id)), [])
 })

@@ -1,8 +1,8 @@
 // Keeps the rows of services in line with the policies: see cluster/policy/service-marks.ts. Commands do that at once.
 // One manager repairs what they cannot see: concurrent commands, automatic rollbacks and writes of managers below level 3.
-import { messageOf } from '../../../base/errors.ts'
+import { ConflictError, messageOf } from '../../../base/errors.ts'
+import { LONG_STUCK_MS, type Loop } from '../../../base/loop.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import type { Watched } from '../../../base/watched-map.ts'
 import { selects, serviceIdentity } from '../../../cluster/policy/select.ts'
 import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
@@ -15,7 +15,7 @@ import type { Needs } from '../../network/parts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 
-type Parts = Needs<'clock' | 'log' | 'state'>
+type Parts = Needs<'loops' | 'state'>
 
 /** By then, the rows that a command wrote together have normally all arrived. */
 export const REPAIR_DELAY_MS = 1000
@@ -24,7 +24,7 @@ const SERVICES_PER_TURN = 8
 
 export class ServiceMarker {
   readonly #parts: Parts
-  readonly #repairs: Throttle
+  readonly #repairs: Loop
   /** IDs of the services to check. */
   readonly #due = new Set<string>()
   /** IDs of the policies whose services to check. */
@@ -34,7 +34,7 @@ export class ServiceMarker {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#repairs = new Throttle(parts.clock, () => this.#repair())
+    this.#repairs = parts.loops.add({ what: 'record the policies of services' }, () => this.#repair())
   }
 
   start(): void {
@@ -43,7 +43,7 @@ export class ServiceMarker {
   }
 
   stop(): void {
-    this.#repairs.close()
+    this.#repairs.stop()
   }
 
   /** Resolves as link.flush(), with a message for each service that could not be written. */
@@ -73,7 +73,6 @@ export class ServiceMarker {
       return writes.length > 0
     } catch (err) {
       const service = link.records.facts.services.get(id)?.spec.name
-      this.#parts.log.error({ service, err }, 'failed to record the policies of a service')
       messages.push(`service ${service} can still run on nodes that do not enforce its policies: ${messageOf(err)}`)
       return false
     }
@@ -84,7 +83,7 @@ export class ServiceMarker {
     const records = this.#parts.state.link?.records
     const watch = (table: Watched<unknown>, note: (key: string) => void): () => void => table.watch(key => {
       note(key)
-      this.#repairs.callIn(REPAIR_DELAY_MS)
+      this.#repairs.request(REPAIR_DELAY_MS)
     })
     this.#unwatch = records === undefined ? [] : [
       watch(records.services, key => this.#due.add(serviceOfKey(key))),
@@ -93,15 +92,24 @@ export class ServiceMarker {
     ]
   }
 
-  #repair(): void {
+  async #repair(): Promise<void> {
     const { link } = this.#parts.state
-    if (link !== null && isResponsible(link)) {
-      const { records } = link
-      if (!link.replica.may('repair records')) return this.#repairs.callIn(REPAIR_DELAY_MS)
-      const ids = this.#areAllDue ? [...records.facts.services.keys()]
-        : [...this.#due, ...affectedServices(records, this.#duePolicies)]
-      this.mark(link, ids).catch(err => this.#parts.log.error({ err }, 'failed to record the policies of services'))
+    if (link === null || !isResponsible(link)) return this.#forgetDue()
+    if (!link.replica.may('repair records')) return this.#repairs.request(REPAIR_DELAY_MS)
+    const ids = this.#areAllDue ? [...link.records.facts.services.keys()]
+      : [...this.#due, ...affectedServices(link.records, this.#duePolicies)]
+    this.#forgetDue()
+    this.#repairs.noteProgress(LONG_STUCK_MS)
+    try {
+      const [message] = await this.mark(link, ids)
+      if (message !== undefined) throw new ConflictError(message)
+    } catch (error) {
+      for (const id of ids) this.#due.add(id)
+      throw error
     }
+  }
+
+  #forgetDue(): void {
     this.#due.clear()
     this.#duePolicies.clear()
     this.#areAllDue = false

@@ -24,7 +24,7 @@ import { affectedServices, ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
 
-type Parts = Needs<'clock' | 'handlers' | 'log' | 'state'> & Readonly<{
+type Parts = Needs<'clock' | 'handlers' | 'log' | 'loops' | 'state'> & Readonly<{
   /** Resolves when this node enforces the policies that its records have now. */
   enforced: () => Promise<void>
   guestWarnings: Pick<GuestWarnings, 'ofPolicy'>

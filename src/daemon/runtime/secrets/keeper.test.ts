@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import {
@@ -44,7 +45,7 @@ async function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterR
   const disk = new Disk()
   const parts = { state: { disk, link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }
   const clock = Object.assign(new FakeClock(NOW_MS), { after: systemClock.after })
-  const keeper = new SecretKeeper({ ...parts, clock })
+  const keeper = new SecretKeeper(withLoops({ ...parts, clock }))
   t.teardown(async () => {
     keeper.close()
     await disk.settled()
@@ -104,8 +105,8 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
       value: row && encodeRow({ ...records.contents.secret.get(id), stamp: undefined, ...row }) })
     const clock = new FakeClock(NOW_MS)
     const logged: string[] = []
-    const later = new SecretKeeper({ state: { link }, handlers: new RpcHandlers(), config: { paths: { state } }, clock,
-      log: pino({}, { write: line => logged.push(line) }) })
+    const later = new SecretKeeper({ state: { link }, handlers: new RpcHandlers(), config: { paths: { state } },
+      ...withLoops({ clock, log: pino({}, { write: line => logged.push(line) }) }) })
     t.teardown(() => later.close())
     later.follow(link)
     clock.advance(KEPT_LOG_DELAY_MS - 1)
@@ -167,7 +168,7 @@ test('a worker gets a registry login only while it has a task with an image of t
   // Its clock leaps, so that it does not wait for rows before it refuses.
   const impatient = new RpcHandlers()
   void new SecretKeeper({ state: { link }, handlers: impatient, config: { paths: { state: '/none' } },
-    clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 } })
+    ...withLoops({ clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 } }) })
   const ask = async (table: RpcHandlers, secret: string) =>
     table.get('content')!({ kind: 'secret', name: secret }, { member: worker.certificate } as never)
   const service = serviceIdOf('web')

@@ -2,10 +2,10 @@
 // from one another. A node whose tasks need some requests it from a manager, and stores nothing.
 import type { KeyObject } from 'node:crypto'
 import { sleep } from '../../../base/clock.ts'
-import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
+import { ConflictError, messageOf, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Member } from '../../../cluster/identity/member.ts'
 import type { Line } from '../../../cluster/rpc/dial.ts'
@@ -42,13 +42,14 @@ const ROW_LOOK_MS = 50
 /** The removal of a secret may arrive before that of its service. */
 export const KEPT_LOG_DELAY_MS = 5000
 
-type KeeperParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'>
+type KeeperParts = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state'>
 
 type Wanted = Readonly<{ kind: ContentKind; name: string; digest: string; entry: string; isPinned: boolean }>
 
 export class SecretKeeper {
   readonly #parts: KeeperParts
-  readonly #looks: Throttle
+  readonly #looks: Loop
+  readonly #copies: Loop
   readonly #calls = new Turns(CALLS_AT_ONCE)
   /** The pending requests, so that many tasks that start together share one. */
   readonly #asked = new Map<string, Promise<Uint8Array>>()
@@ -62,21 +63,25 @@ export class SecretKeeper {
   /** Each join and each promotion brings a new object, and starts with an empty directory. */
   #vaultOwner: KeyObject | null = null
   #vault: Vault | null = null
-  #isFetching = false
 
   constructor(parts: KeeperParts) {
     this.#parts = parts
-    this.#looks = new Throttle(parts.clock, () => this.#look())
+    const backoff = { firstMs: AGAIN_MS, maxMs: AGAIN_MS }
+    this.#looks = parts.loops.add({ what: 'sync the secret store', backoff }, () => this.#look())
+    this.#copies = parts.loops.add(
+      { what: 'replicate secrets and configs to this manager', severity: 'warning', backoff, callsPeers: true },
+      signal => this.#copy(signal))
     parts.handlers.register('content', this.#give)
   }
 
   /** Call when rows have changed. */
   follow(link: ClusterLink): void {
-    if (link.isManager) this.#looks.callIn(GATHER_MS)
+    if (link.isManager) this.#looks.request(GATHER_MS)
   }
 
   close(): void {
-    this.#looks.close()
+    this.#looks.stop()
+    this.#copies.stop()
   }
 
   /** The digest that distinguishes a content from others of the same name. */
@@ -237,19 +242,13 @@ export class SecretKeeper {
   }
 
   #look(): void {
-    const { log, state: { link } } = this.#parts
+    const { link } = this.#parts.state
     if (link === null || !link.isManager) return
-    try {
-      const vault = this.#vaultOf(link)
-      const wanted = wantedOf(link)
-      this.#sweep(link, vault, new Set(wanted.map(({ entry }) => entry)))
-      this.#logKept(link)
-      const lacking = wanted.filter(({ entry }) => !vault.entries.has(entry))
-      if (lacking.length > 0 && !this.#isFetching) void this.#copy(link, lacking)
-    } catch (error) {
-      if (this.#once.isNew('look', String(error))) log.error({ err: error }, 'failed to sync secret store; retrying')
-      this.#looks.callIn(AGAIN_MS)
-    }
+    const vault = this.#vaultOf(link)
+    const wanted = wantedOf(link)
+    this.#sweep(link, vault, new Set(wanted.map(({ entry }) => entry)))
+    this.#logKept(link)
+    if (wanted.some(({ entry }) => !vault.entries.has(entry))) this.#copies.run()
   }
 
   #sweep(link: ClusterLink, vault: Vault, wanted: ReadonlySet<string>): void {
@@ -267,8 +266,8 @@ export class SecretKeeper {
       }
     }
     const due = Math.min(...this.#surplus.values()) + SURPLUS_MS
-    if (due < Infinity) this.#looks.callIn(due - nowMs)
-    else if (!link.replica.may('delete secrets')) this.#looks.callIn(AGAIN_MS)
+    if (due < Infinity) this.#looks.request(due - nowMs)
+    else if (!link.replica.may('delete secrets')) this.#looks.request(AGAIN_MS)
   }
 
   #logKept({ records }: ClusterLink): void {
@@ -280,7 +279,7 @@ export class SecretKeeper {
       const sinceMs = before.get(key) ?? clock.nowMs()
       const waitMs = sinceMs + KEPT_LOG_DELAY_MS - clock.nowMs()
       this.#keptSince.set(key, sinceMs)
-      if (waitMs > 0) this.#looks.callIn(waitMs)
+      if (waitMs > 0) this.#looks.request(waitMs)
       else if (this.#once.isNew(key, String(sinceMs))) {
         log.warn({ kind, name, service }, 'secret or config in use was removed or replaced on another manager; '
           + 'the service keeps its content')
@@ -288,28 +287,25 @@ export class SecretKeeper {
     }
   }
 
-  async #copy(link: ClusterLink, lacking: readonly Wanted[]): Promise<void> {
-    const { log, state } = this.#parts
-    this.#isFetching = true
-    let failures = 0
-    for (const wanted of lacking) {
+  async #copy(signal: AbortSignal): Promise<void> {
+    const { state } = this.#parts
+    const { link } = state
+    if (link === null) return
+    const isCurrent = (): boolean => !signal.aborted && state.link === link && link.isManager
+    for (const wanted of wantedOf(link)) {
       const { entry, kind, name } = wanted
+      if (!isCurrent()) return
+      if (this.#vaultOf(link).entries.has(entry)) continue
+      this.#copies.noteProgress()
       try {
-        if (state.link !== link || !link.isManager) break
-        if (this.#vaultOf(link).entries.has(entry)) continue // by copyFrom()
         const content = await this.#fetch(link, wanted)
-        if (state.link !== link || !link.isManager) break
-        if (!isWanted(link, wanted)) continue // removed meanwhile
+        if (!isCurrent() || !isWanted(link, wanted)) continue
         await this.#save(link, entry, content)
-        this.#once.forget(entry)
+        this.#looks.request(GATHER_MS) // its row may have been deleted meanwhile
       } catch (error) {
-        failures += 1
-        if (!this.#once.isNew(entry, String(error))) continue
-        log.warn({ kind, name, err: error }, 'failed to replicate secret or config to this manager; retrying')
+        this.#copies.fail(new ConflictError(`${kind} ${name}: ${messageOf(error)}`))
       }
     }
-    this.#isFetching = false
-    this.#looks.callIn(failures > 0 ? AGAIN_MS : 0)
   }
 }
 
