@@ -16,7 +16,7 @@ import { Ingress } from '../../src/daemon/network/ingress/ingress.ts'
 import { Leases } from '../../src/daemon/network/leases/leases.ts'
 import { HostSubnets } from '../../src/daemon/network/networks/host-subnets.ts'
 import { daemonFollowers, Followers } from '../../src/daemon/orchestrator/membership/followers.ts'
-import { ServiceAgent } from '../../src/daemon/orchestrator/services/agent.ts'
+import { ServiceAgents } from '../../src/daemon/orchestrator/services/agents.ts'
 import { Services } from '../../src/daemon/orchestrator/services/services.ts'
 import { SecretKeeper } from '../../src/daemon/runtime/secrets/keeper.ts'
 import { replicaIn } from '../../src/daemon/store/replica/replica.test-kit.ts'
@@ -46,11 +46,13 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const clock = { ...systemClock, every: () => () => {} }
   const base = { config, log, clock, loops: new Loops({ clock, log }), handlers: new RpcHandlers(), state, plane }
   const changes = new Exclusive()
+  const ending = new AbortController()
   const parts = {
     leases: new Leases(base, absent, changes),
-    agent: new ServiceAgent({ ...base, tasks: noTasks, contentsOf: never, openPorts: () => null }),
-    subnets: new HostSubnets(base, absent),
-    ports: new HostPorts(base),
+    agent: new ServiceAgents({ ...base, tasks: noTasks, contentsOf: never, openPorts: () => null })
+      .create(link, ending.signal),
+    subnets: new HostSubnets({ ...base, host: absent }, link, ending.signal),
+    ports: new HostPorts(base, link, ending.signal),
     ingress: new Ingress({ ...base, host: absent, reconciler: absent, record: absent, changes }),
     keeper: new SecretKeeper(base),
     services: new Services(base as never),
@@ -74,7 +76,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     },
     stop() {
       followers.stop()
-      parts.agent.stop()
+      ending.abort()
       parts.leases.close()
       parts.keeper.close()
       rmSync(stateDirectory, { recursive: true })

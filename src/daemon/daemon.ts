@@ -60,7 +60,7 @@ import { Secrets } from './runtime/secrets/secrets.ts'
 import { SharedLogins } from './runtime/secrets/shared-logins.ts'
 import { daemonFollowers } from './orchestrator/membership/followers.ts'
 import { Policies } from './orchestrator/policies/policies.ts'
-import { ServiceAgent } from './orchestrator/services/agent.ts'
+import { ServiceAgents } from './orchestrator/services/agents.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
 import { Services } from './orchestrator/services/services.ts'
@@ -157,8 +157,6 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     onTaken: (address, previous) => void moved.takeOver(address, previous) })
   const floating = new FloatingAddresses({ ...base, holder })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
-  const subnets = new HostSubnets(base, host)
-  const ports = new HostPorts(base)
   const tunnelGso = new TunnelGso(onHost)
   reconciler.add(clusterPorts, gatewayPolicy, egress, ingress, holder, exposures, routedPods(onHost), tunnelGso)
 
@@ -193,15 +191,17 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const guestWarnings = new GuestWarnings(state, plane.publisher.policies)
   const policies = new Policies({ ...base, enforced, guestWarnings, kubernetes: plane.publisher.policies.kubernetes })
   const kubernetes = new KubernetesSync({ ...base, enforced, objects: plane.publisher.policies.kubernetes })
-  const agent = new ServiceAgent({ ...base, tasks, contentsOf, mayStop: (task, service) => holder.mayStop(task, service),
+  const agents = new ServiceAgents({ ...base, tasks, contentsOf,
+    mayStop: (task, service) => holder.mayStop(task, service),
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
+  const volumes = new VolumePublisher(base, tasks.volumes.store)
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
-    version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, floating: holder,
-      volumes: new VolumePublisher(base, tasks.volumes.store),
-      networks: state.networks, published: plane.balancing.published }),
+    version, followers: (link, ended) => daemonFollowers({ leases, ingress, keeper, floating: holder, volumes,
+      agent: agents.create(link, ended), subnets: new HostSubnets(onHost, link, ended),
+      ports: new HostPorts(base, link, ended), networks: state.networks, published: plane.balancing.published }),
     copyContents: (nodeId, isThorough) => keeper.copyFrom(nodeId, isThorough),
-    leavers: [() => holder.leave(), () => agent.leave(), () => ingress.leave()],
+    leavers: [() => holder.leave(), () => agents.leave(), () => ingress.leave()],
     advertise: async wanted => {
       const goBack = await advertise(base, tasks, host, wanted)
       return () => changes.run(goBack)
@@ -253,7 +253,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     { stop: () => leases.close() },
     exposures,
     { stop: () => tasks.health.close() },
-    agent,
+    agents,
     new ContainerSupervisor({ ...base, containers, unit: tasks.unit }),
     policies,
     new LogCutter(base),

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import test from 'ava'
 import { LimitError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { until } from '../../../base/until.test-kit.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import { decodeRow, encodeRow, nodeKey, PORTS_TOLD_MAX, portsRow } from '../../store/records/shapes.ts'
@@ -11,42 +12,28 @@ import { HostPorts } from './host-ports.ts'
 
 /** A node whose search for the programs on its ports has started, and not yet ended. */
 function searchingNode() {
-  const written = []
-  const linkOf = nodeId => ({ nodeId, records: { ports: new Map() },
-    write: rows => written.push(...rows.map(({ key }) => [nodeId, key])) })
-  const state = { link: linkOf('first') }
-  const [clock, errors] = [new FakeClock(), []]
-  const hostPorts = new HostPorts({ state, clock, log: { error: ({ err }) => errors.push(err.message) },
+  const [clock, errors, written, ending] = [new FakeClock(), [], [], new AbortController()]
+  const link = { nodeId: 'first', records: { ports: new Map() }, write: rows => written.push(...rows) }
+  const parts = withLoops({ clock, log: { info() {}, warn: ({ err }) => errors.push(err.message) },
     config: { timers: { reconcileSeconds: 1 } }, plane: { tunnel: { held: new Map() } } })
-  hostPorts.follow(state.link)
-  return { clock, errors, hostPorts, linkOf, state, written }
+  let loop
+  const loops = { add: (spec, pass) => loop = parts.loops.add(spec, pass) }
+  new HostPorts({ ...parts, loops }, link, ending.signal).follow()
+  return { clock, ending, errors, link, searched: loop.settled(), written }
 }
 
-test('a node that leaves during the search for programs writes nothing', async t => {
-  const { state, written } = searchingNode()
-  let hasEnded = false
-  // The search ends by reading the link again.
-  Object.defineProperty(state, 'link', { get() {
-    hasEnded = true
-    return null
-  } })
-  await until(() => hasEnded || written.length > 0, 'the search has ended')
-  t.deepEqual(written, [])
-})
-
-test('a node that joins another cluster during the search for programs writes its ports only there', async t => {
-  const { hostPorts, linkOf, state, written } = searchingNode()
-  state.link = linkOf('second')
-  hostPorts.follow(state.link)
-  await until(() => written.length > 0, 'the ports are written')
-  t.deepEqual(written, [['second', nodeKey('second')]])
+test('a node writes its ports after the search for programs, unless it has left meanwhile', async t => {
+  const [staying, leaving] = [searchingNode(), searchingNode()]
+  leaving.ending.abort()
+  await Promise.all([staying.searched, leaving.searched])
+  t.deepEqual([staying.written.map(({ key }) => key), leaving.written], [[nodeKey('first')], []])
 })
 
 test('a refused row is logged once, and written when the tables accept it', async t => {
-  const { clock, errors, state, written } = searchingNode()
-  const { write } = state.link
+  const { clock, errors, link, written } = searchingNode()
+  const { write } = link
   let refusals = 0
-  state.link.write = rows => {
+  link.write = rows => {
     if (++refusals <= 2) throw new LimitError('full')
     write(rows)
   }
@@ -69,8 +56,8 @@ for (const [what, byte] of [['is not UTF-8', 0xf1], ['consists of control charac
     const child = spawn(process.execPath, ['-e', LISTENER, String(byte)], { stdio: ['ignore', 'pipe', 'inherit'] })
     t.teardown(() => child.kill())
     await once(child.stdout, 'data')
-    const { state } = searchingNode()
-    const value = await new Promise<Uint8Array>(resolve => state.link.write = ([row]) => resolve(row.value))
+    const { link } = searchingNode()
+    const value = await new Promise<Uint8Array>(resolve => link.write = ([row]) => resolve(row.value))
     const held = decodeRow(portsRow, value)!.ports.find(({ program }) => program.endsWith(` (pid ${child.pid})`))
     t.truthy(held)
     const ports = Array.from({ length: PORTS_TOLD_MAX }, () => ({ ...held, port: 32_767, family: 4 }))

@@ -1,9 +1,8 @@
 // Ports that programs of the machines of the cluster have. Each node tells the others its own, so
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
-import type { Cancel } from '../../../base/clock.ts'
 import { truncateForJson } from '../../../base/json-text.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
 import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { accepts, perFamily } from '../../../cluster/services/spec/port-claims.ts'
@@ -18,7 +17,7 @@ import type { Needs } from '../parts.ts'
 import { portInUse } from './ports.ts'
 import { isLoopback, type Steered } from './steered-ports.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'loops' | 'plane'>
 
 /** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
 const PORT_OF_THE_MOMENT = 32_768
@@ -72,58 +71,41 @@ function isSamePort({ family, port, protocol }: PortsRow['ports'][number], wante
   return port === wanted.published && protocol === wanted.protocol && (family === undefined || accepts(wanted, family))
 }
 
+/** It lives for one membership. */
 export class HostPorts {
   readonly #parts: Parts
-  readonly #once = new LogOnce()
-  #link: ClusterLink | null = null
-  #cancel: Cancel | undefined
+  readonly #link: ClusterLink
+  readonly #loop: Loop
   #seen = ''
-  #isSearching = false
   #own: PortsRow['ports'] = []
 
-  constructor(parts: Parts) {
+  constructor(parts: Parts, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
-  }
-
-  /** Rows have changed. */
-  follow(link: ClusterLink): void {
-    if (link === this.#link) return
     this.#link = link
-    this.#cancel?.()
-    const { clock, config } = this.#parts
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => void this.#look())
-    void this.#look()
+    this.#loop = parts.loops.add({ what: "publish the host's ports", severity: 'warning',
+      everyMs: parts.config.timers.reconcileSeconds * 1000, signal: ended }, signal => this.#publish(signal))
   }
 
-  async #look(): Promise<void> {
-    try {
-      await this.#publish()
-    } catch (err) {
-      if (this.#once.isNew('ports')) this.#parts.log.error({ err }, "failed to publish the host's ports; retrying")
-    }
+  /** The membership has started. */
+  follow(): void {
+    this.#loop.start()
+    this.#loop.run()
   }
 
-  async #publish(): Promise<void> {
-    const { state } = this.#parts
-    if (state.link !== this.#link) return this.#cancel?.() // it was left
-    if (this.#isSearching) return
+  async #publish(signal: AbortSignal): Promise<void> {
     // A standby that is exiting has the sockets of published ports, too.
     const own = new Set(Array.from(this.#parts.plane.tunnel.held.values(), fd => `${fstatSync(fd).ino}`))
     const held = heldPorts().filter(({ inode, port }) => port < PORT_OF_THE_MOMENT && !own.has(inode))
     // Who has them is looked for only when they are others: all processes have to be asked.
     const seen = JSON.stringify(held)
-    if (seen !== this.#seen) {
-      this.#isSearching = true
-      this.#own = await ownPorts(held).finally(() => this.#isSearching = false)
-    }
+    if (seen !== this.#seen) this.#own = await ownPorts(held)
+    if (signal.aborted) return
     this.#seen = seen
     const link = this.#link
-    if (link === null || link !== state.link) return
     const value = encodeRow({ ports: this.#own })
     const known = link.records.ports.get(link.nodeId)
     const isKnown = known !== undefined && encodeRow({ ports: known.ports }).join() === value.join()
     if (!isKnown) link.write([{ table: TABLE_PORTS, key: nodeKey(link.nodeId), value }])
-    this.#once.clear()
   }
 }
 

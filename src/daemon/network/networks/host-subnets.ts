@@ -1,9 +1,9 @@
 // Subnets that the machines of the cluster use themselves. Each node tells the others its own, so
 // that no network is given addresses which mean something else on one of them.
 import { isDeepStrictEqual } from 'node:util'
-import type { Cancel } from '../../../base/clock.ts'
 import { familyOf, Prefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import {
   obstaclesOf, SUBNETS_TOLD_MAX, type Taken, takenByAddress, takenByRoute, widestSubnets,
 } from '../../../cluster/networks/subnets.ts'
@@ -23,7 +23,7 @@ import type { NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { type SelectedRoutes, selectRoutes } from './route-subnets.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
+type Parts = Needs<'config' | 'log' | 'loops' | 'state' | 'host'>
 
 /** Every interface has these IPv6 addresses and routes, and no network can: link-local, multicast and loopback. */
 const OF_EVERY_LINK = /^(?:fe[89ab][0-9a-f]:|ff[0-9a-f]{2}:|::1(?:\/|$))/
@@ -106,50 +106,42 @@ export function subnetsRowOf(own: readonly Taken[]): SubnetsRow {
   return subnets6.length === 0 ? { subnets } : { subnets, subnets6 }
 }
 
+/** It lives for one membership. */
 export class HostSubnets {
   readonly #parts: Parts
-  readonly #host: Rtnetlink
+  readonly #link: ClusterLink
+  readonly #loop: Loop
   readonly #once = new LogOnce()
   readonly #cache = new RouteCache<SelectedRoutes>()
   #own: Taken[] = []
-  #link: ClusterLink | null = null
-  #cancel: Cancel | undefined
-  #isLooking = false
+  #isStarted = false
 
-  constructor(parts: Parts, host: Rtnetlink) {
+  constructor(parts: Parts, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
-    this.#host = host
+    this.#link = link
+    this.#loop = parts.loops.add({ what: "publish the host's routes", severity: 'warning',
+      everyMs: parts.config.timers.reconcileSeconds * 1000, signal: ended }, signal => this.#look(signal))
   }
 
   /** Rows have changed. */
-  follow(link: ClusterLink): void {
-    if (link === this.#link) return this.#compare(link)
-    this.#link = link
-    this.#cancel?.()
-    const { clock, config } = this.#parts
-    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => void this.#look(link))
-    void this.#look(link)
+  follow(): void {
+    if (this.#isStarted) return this.#compare()
+    this.#isStarted = true
+    this.#loop.start()
+    this.#loop.run()
   }
 
-  async #look(link: ClusterLink): Promise<void> {
-    if (this.#parts.state.link !== link) return this.#cancel?.() // it was left
-    if (this.#isLooking) return
-    this.#isLooking = true
-    try {
-      const all = await hostSubnets(this.#host, subnetsOf(this.#parts.state.networks.list()),
-        { withWidest: true, cache: this.#cache })
-      if (this.#parts.state.link !== link) return
-      this.#own = widestSubnets(all)
-      this.#tell(link)
-      this.#compare(link)
-    } catch (error) {
-      this.#parts.log.error({ err: error }, "failed to read the host's routes")
-    } finally {
-      this.#isLooking = false
-    }
+  async #look(signal: AbortSignal): Promise<void> {
+    const { host, state } = this.#parts
+    const all = await hostSubnets(host, subnetsOf(state.networks.list()), { withWidest: true, cache: this.#cache })
+    if (signal.aborted) return
+    this.#own = widestSubnets(all)
+    this.#publish()
+    this.#compare()
   }
 
-  #tell(link: ClusterLink): void {
+  #publish(): void {
+    const link = this.#link
     const row = subnetsRowOf(this.#own)
     const told = row.subnets.length + (row.subnets6?.length ?? 0)
     if (told < this.#own.length) this.#say(`too many host routes: only the widest ${told} are advertised to other nodes`)
@@ -159,7 +151,8 @@ export class HostSubnets {
   }
 
   /** A route may come after the network whose addresses it takes. */
-  #compare({ nodeId, records }: ClusterLink): void {
+  #compare(): void {
+    const { nodeId, records } = this.#link
     const taken = [...this.#own, ...subnetsElsewhere(records, nodeId)]
     for (const { name, reason, subnet } of overlapsWith(taken, this.#parts.state.networks.list())) {
       this.#say(`network ${name} (${subnet}) overlaps ${reason}, so its addresses are ambiguous on that host; `

@@ -236,6 +236,7 @@ export class Cluster {
       if (life.isManager) await resign(life, force)
       this.#parting = life.nodeId
       await release(this.#host)
+      life.end()
       this.#host.state.set({ link: null }) // our rows go with the goodbye, and are not written again
       const last = await sayGoodbye(life, this.#host.clock)
       if (last !== null) {

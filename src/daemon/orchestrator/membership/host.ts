@@ -1,4 +1,5 @@
 // What the cluster needs of the daemon that it lives in.
+import type { ClusterLink } from '../../store/records/link.ts'
 import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { SharedNetworks } from '../../network/networks/shared-networks.ts'
@@ -24,8 +25,11 @@ export type ClusterHost = Shared & Readonly<{
   devices: () => Promise<AddressedDevice[]>
   /** By which others may reach this machine. */
   addresses: () => Promise<HostAddress[]>
-  /** Called when rows have changed, after networks, addresses and the packet path followed them. */
-  followers: readonly Follower[]
+  /**
+   * Creates those of one membership. They run when rows have changed, after networks, addresses and the packet path.
+   * @param ended aborts when the node leaves or the daemon stops
+   */
+  followers: (link: ClusterLink, ended: AbortSignal) => readonly Follower[]
   /** Stores the secrets and configs that another manager has and this one lacks. */
   copyContents: (nodeId: string, isThorough?: boolean) => Promise<void>
   /** Called before this node leaves its cluster, and when it starts in none. */

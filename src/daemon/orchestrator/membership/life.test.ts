@@ -32,7 +32,7 @@ async function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): Promi
   const log = pino({ level: 'silent' })
   const parts = { state: { pathMtu: null, disk: new Disk(), unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
     config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: {} } }
-  const host = { ...parts, ...withLoops({ log, clock }), followers: [], notify() {} } as unknown as ClusterHost
+  const host = { ...parts, ...withLoops({ log, clock }), followers: () => [], notify() {} } as unknown as ClusterHost
   const life = new ClusterLife(host, manager, () => {})
   t.teardown(async () => {
     await life.close()

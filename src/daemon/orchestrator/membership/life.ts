@@ -79,6 +79,7 @@ export class ClusterLife implements ClusterLink {
   readonly #store: Store
   readonly #keeper: StoreKeeper
   readonly #followers: Followers
+  readonly #ending = new AbortController()
   readonly #writes: ManagerWrites
   readonly #conflicts: ConflictResolver
   /** Changes that the packet path does not have yet. */
@@ -152,7 +153,7 @@ export class ClusterLife implements ClusterLink {
         where(state.endpoints, (_, after, before) =>
           after === undefined && state.endpointsIn(before!.endpoint.network).size === 0)] },
       { follow: () => this.#publish() },
-      ...host.followers,
+      ...host.followers(this, this.#ending.signal),
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
       { follow: () => this.#logFaults(), inputs: ({ records }) => [records.nodes] },
@@ -458,7 +459,13 @@ export class ClusterLife implements ClusterLink {
     return this.#store.snapshot()
   }
 
+  /** Stops the components that live for this membership. Gossip goes on until close(). */
+  end(): void {
+    this.#ending.abort()
+  }
+
   async close(): Promise<void> {
+    this.end()
     this.#isClosed = true
     this.#followers.stop()
     this.replica.close()

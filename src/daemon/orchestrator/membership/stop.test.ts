@@ -21,7 +21,7 @@ function hostOf(t: ExecutionContext, onChange: (change: { link?: ClusterLife | n
   t.teardown(() => rmSync(state, { recursive: true }))
   return {
     ...withLoops({ log: pino({ level: 'silent' }), clock: new FakeClock(NOW_MS) }),
-    version: '', followers: [], notify() {},
+    version: '', followers: () => [], notify() {},
     devices: async () => [], advertise: async () => async () => {}, changes: { run: (change: () => unknown) => change() },
     shared: { follow() {} }, state: { pathMtu: null, disk: new Disk(), unsaved: new Map(), set: onChange },
     plane: { underlay: { address: OWN_HOST }, underlayFault: null, tunnel: { hearProbes() {} } },

@@ -12,8 +12,6 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { timeoutMsOf } from '../../store/replica/state.ts'
 import { hasEnded } from '../../store/task-phase.ts'
 
-const POLL_MS = 100
-
 /** Copies what a new task of a job or with a named volume needs of its row into its record. */
 export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder, container: string): void {
   const { service, slot, task } = order
@@ -27,22 +25,19 @@ export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder
 }
 
 export class Adoption {
-  readonly #deadlines = new WeakMap<ClusterLink, number>()
-  #cancelRetry = (): void => {}
+  #untilMs: number | undefined
 
   /**
-   * Adds the lost rows to `link.restoredTasks`. While the tables are too old to judge the tasks by, it returns false and
-   * calls `retry` later: a service that is missing would count as removed.
+   * Adds the lost rows to `link.restoredTasks`. While the tables are too old to judge the tasks by, it returns false:
+   * a service that is missing would count as removed.
    */
-  restoreRows(link: ClusterLink, { clock, state }: Needs<'clock' | 'state'>, retry: () => void): boolean {
-    this.#cancelRetry()
+  restoreRows(link: ClusterLink, { clock, state }: Needs<'clock' | 'state'>): boolean {
     link.records.absentTasks.clear()
     if (!link.replica.may('run tasks')) {
       const present = new Set(state.tasks.list().filter(task => !hasEnded(task)).map(task => task.service?.taskId))
       for (const [id, row] of link.replica.state === 'restored' ? link.restoredTasks : []) {
         if (!ENDED_STATES.includes(row.state) && !present.has(id)) link.records.absentTasks.add(id)
       }
-      this.#cancelRetry = clock.after(POLL_MS, retry)
       return false
     }
     const { rows, services } = link.records.facts
@@ -52,15 +47,12 @@ export class Adoption {
         && !link.restoredTasks.has(task.service!.taskId),
     )
     if (orphans.length === 0) return true
-    const untilMs = this.#deadlines.get(link) ?? clock.nowMs() + timeoutMsOf('adopt tasks')
-    this.#deadlines.set(link, untilMs)
+    this.#untilMs ??= clock.nowMs() + timeoutMsOf('adopt tasks')
     const isKnown = orphans.every(({ service }) =>
       services.has(service!.service) || rows.has(tombstoneKey(service!.service))
     )
-    if (!(link.replica.may('adopt tasks') && isKnown) && clock.nowMs() < untilMs) {
-      this.#cancelRetry = clock.after(POLL_MS, retry)
-      return false
-    }
+    const mayAdopt = link.replica.may('adopt tasks') && isKnown
+    if (!mayAdopt && clock.nowMs() < this.#untilMs) return false
     for (const task of orphans) {
       const { service, slot, taskId } = task.service!
       const createdAt = Date.parse(task.createdAt)

@@ -1,12 +1,12 @@
 // What makes the orchestrator's orders true on this node: it takes a step when rows have changed,
-// writes its rows, and has local tasks started, stopped and removed.
+// writes its rows, and has local tasks started, stopped and removed. It lives for one membership.
 import { setMaxListeners } from 'node:events'
 import { machine as architecture, platform } from 'node:os'
 import { sleep } from '../../../base/clock.ts'
 import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
+import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { printableLine } from '../../../base/text.ts'
-import { Throttle } from '../../../base/throttle.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
 import { renderContents } from '../../../cluster/secrets/templating.ts'
@@ -37,8 +37,7 @@ import {
   type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, patienceMs, untilReady,
 } from './readiness.ts'
 
-/** After a failure that is not a task's own, such as full tables. */
-const FAILED_GAP_MS = 1000
+const ADOPTION_POLL_MS = 100
 /** An address that the task before it has not let go of yet is asked for again for so long. */
 const ADDRESS_WAIT_MS = 3000
 const ADDRESS_LOOK_MS = 100
@@ -48,8 +47,10 @@ const LATE_MS = 10_000
 const ERROR_LETTERS_MAX = 1000
 const PIDS_SHOWN_MAX = 8
 
-type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readonly<{
+export type AgentParts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane'> & Readonly<{
   tasks: Tasks
+  /** Stops and removes a local task. It never rejects. */
+  remove: (container: string) => Promise<void>
   openPorts: (container: string, served: readonly string[]) => ReadonlySet<string> | null
   mayStop?: Surroundings['mayStop']
   /** What is in the secrets and configs of a task. @throws TapmeshError that says which cannot be had */
@@ -62,80 +63,51 @@ export class ServiceAgent {
   readonly #local = new Map<string, string>()
   /** Standby tasks that are ready, each with the function that lets it go on. */
   readonly #standby = new Map<string, () => void>()
-  #link: ClusterLink | null = null
-  /** Its rows change while this node leaves it, and are nothing to act on any more. */
-  #left: ClusterLink | null = null
+  readonly #link: ClusterLink
+  readonly #ended: AbortSignal
+  readonly #steps: Loop
+  /** null: the tasks have not been adopted yet. */
   #machine: Orchestrator | null = null
   #events: LocalEvent[] = []
-  /** Ends the waits for the tasks of `#link`. */
-  #waits = new AbortController()
-  readonly #steps: Throttle
-  /** After a failed step: when to try again. */
-  #retryAtMs = -Infinity
-  #isStopped = false
   /** The tasks of the previous daemon have been checked for processes. */
   #isRecovered = false
   /** Tasks of which it is being found out where they listen. */
   #learning = 0
 
-  constructor(parts: AgentParts) {
+  constructor(parts: AgentParts, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
-    this.#steps = new Throttle(parts.clock, () => this.#step())
+    this.#link = link
+    this.#ended = ended
+    this.#steps = parts.loops.add({ what: 'reconcile services', backoff: EVERY_SECOND, signal: ended },
+      () => this.#pass())
+    setMaxListeners(0, ended)
+    ended.addEventListener('abort', () => this.#release([...this.#standby.keys()]), { once: true })
     void parts.tasks.recovered.then(() => { this.#isRecovered = true })
   }
 
   /** Rows have changed. */
-  follow(link: ClusterLink): void {
-    if (this.#isStopped || this.#parts.state.link !== link || link === this.#left) return
-    if (link !== this.#link) {
-      if (!this.#adoption.restoreRows(link, this.#parts, () => this.follow(link))) return
-      this.#begin(link)
-    }
-    this.#step()
+  follow(): void {
+    this.#steps.run()
   }
 
   /** A message about tasks that are about to stop or start has come. */
-  #hear(link: ClusterLink, from: string | null, octets: Uint8Array): void {
-    const nowMs = this.#parts.clock.nowMs()
-    if (link !== this.#link || this.#machine?.hear(nowMs, from, octets) !== true) return
-    this.#steps.callIn(0)
+  #hear(from: string | null, octets: Uint8Array): void {
+    if (this.#ended.aborted) return
+    if (this.#machine?.hear(this.#parts.clock.nowMs(), from, octets) === true) this.#steps.request()
   }
 
-  /** This node is about to leave its cluster, or is in none: no task of a service stays. */
-  async leave(): Promise<void> {
-    this.#rest()
-    const { state } = this.#parts
-    this.#left = state.link
-    await Promise.all(state.tasks.list().filter(task => task.service !== null)
-      .map(task => this.#remove(task.id)))
-    await this.#parts.tasks.remnants.stopped()
+  #pass(): void {
+    if (this.#machine === null && this.#adoption.restoreRows(this.#link, this.#parts)) this.#begin()
+    if (this.#machine === null) this.#steps.request(ADOPTION_POLL_MS)
+    else this.#step(this.#machine)
   }
 
-  /** Tasks go on, and a later daemon takes them up. */
-  stop(): void {
-    this.#isStopped = true
-    this.#rest()
-  }
-
-  #rest(): void {
-    this.#steps.cancel()
-    this.#waits.abort()
-    this.#link = null
-    this.#machine = null
-    this.#events = []
-    this.#local.clear()
-    this.#release([...this.#standby.keys()])
-  }
-
-  #begin(link: ClusterLink): void {
+  #begin(): void {
     const { log, state, tasks: { remnants } } = this.#parts
-    this.#rest()
-    this.#link = link
+    const link = this.#link
     for (const tag of [DRAIN_MESSAGE, PERMIT_MESSAGE, RESERVATION_MESSAGE]) {
-      link.onMessage(tag, (from, bytes) => this.#hear(link, from, bytes))
+      link.onMessage(tag, (from, bytes) => this.#hear(from, bytes))
     }
-    this.#waits = new AbortController()
-    setMaxListeners(0, this.#waits.signal)
     const local = new Map(state.tasks.list().filter(task => task.service !== null)
       .map(task => [task.service!.taskId, task]))
     remnants.stopUnrecorded(id => state.tasks.get(id) !== undefined,
@@ -144,7 +116,7 @@ export class ServiceAgent {
       const task = local.get(id)
       const remnant = task === undefined ? remnants.all.get(row.container ?? '') : undefined
       if (remnant !== undefined) {
-        void remnant.gone.then(() => this.#tell(link, { type: 'ended', task: id, exitCode: null }))
+        void remnant.gone.then(() => this.#tell({ type: 'ended', task: id, exitCode: null }))
         return { id, row, local: 'unrecorded', container: row.container, exitCode: null }
       }
       return { id, row, local: task === undefined ? 'none' : localState(task, row),
@@ -156,7 +128,7 @@ export class ServiceAgent {
     for (const [id, task] of local) {
       if (!link.restoredTasks.has(id)) {
         log.warn({ task: task.name }, 'removing service task that has no cluster record')
-        void this.#remove(task.id)
+        void this.#parts.remove(task.id)
       } else {
         this.#local.set(id, task.id)
         if (hasEnded(task)) continue
@@ -170,12 +142,9 @@ export class ServiceAgent {
     }
   }
 
-  #step(): void {
+  #step(machine: Orchestrator): void {
     const { clock, log, state } = this.#parts
     const link = this.#link
-    const machine = this.#machine
-    if (link === null || machine === null || state.link !== link) return
-    if (clock.nowMs() < this.#retryAtMs) return this.#steps.callIn(this.#retryAtMs - clock.nowMs())
     const events = this.#events
     this.#events = []
     try {
@@ -194,12 +163,10 @@ export class ServiceAgent {
       for (const id of orders.writes.map(({ key }) => key.slice(key.indexOf('/') + 1))) {
         if (machine.isRetired(id) && this.#local.has(id)) releaseVolumes(state, this.#local.get(id)!)
       }
-      this.#steps.callIn(orders.wakeAtMs - clock.nowMs())
+      this.#steps.request(orders.wakeAtMs - clock.nowMs())
     } catch (error) {
-      log.error({ err: error }, 'failed to reconcile services; retrying')
       machine.doubt()
-      this.#retryAtMs = clock.nowMs() + FAILED_GAP_MS
-      this.#steps.callIn(FAILED_GAP_MS)
+      throw error
     }
   }
 
@@ -242,10 +209,10 @@ export class ServiceAgent {
     return occupants
   }
 
-  #tell(link: ClusterLink | null, event: LocalEvent): void {
-    if (link !== this.#link || link === null) return
+  #tell(event: LocalEvent): void {
+    if (this.#ended.aborted) return
     this.#events.push(event)
-    this.#steps.callIn(0)
+    this.#steps.request()
   }
 
   async #start(order: StartOrder, link: ClusterLink): Promise<void> {
@@ -257,38 +224,38 @@ export class ServiceAgent {
       }
       const spec = { ...taskSpecOf(order, contents), pullsFor: deploymentOf(order, link) }
       const task = await tasks.withFiles(spec, async ready => {
-        if (order.isStandby) await this.#standBy(ready, link, order.task)
-        return this.#run(ready, link, order.task)
+        if (order.isStandby) await this.#standBy(ready, order.task)
+        return this.#run(ready, order.task)
       })
       // It was taken back in its last moment before it began.
-      if (this.#machine?.isLive(order.task) === false) return void this.#remove(task.id)
+      if (!this.#ended.aborted && !this.#machine!.isLive(order.task)) return void this.#parts.remove(task.id)
       saveClaim(this.#parts.state, link, order, task.id)
       this.#local.set(order.task, task.id)
       this.#watch(order.task, task.id)
       const awaited = awaitedOf(order.service.spec, order.listens)
-      this.#tell(link, { type: 'started', task: order.task, container: task.id,
+      this.#tell({ type: 'started', task: order.task, container: task.id,
         awaitsPorts: task.health === null && patienceMs(new Set(), awaited) > 0 })
       void (task.health === null ? this.#followPorts(order.task, task.id, awaited)
         : this.#followHealth(order.task, task.id))
     } catch (error) {
       if (!tasks.unit.acceptsTasks) {
-        return this.#tell(link, { type: 'ended', task: order.task, exitCode: null, isInterrupted: true })
+        return this.#tell({ type: 'ended', task: order.task, exitCode: null, isInterrupted: true })
       }
       log.warn({ service: order.service.spec.name, slot: order.slot, err: error },
         'failed to start service task')
-      this.#tell(link, { type: 'refused', task: order.task,
+      this.#tell({ type: 'refused', task: order.task,
         error: String((error as Error).message).slice(0, ERROR_LETTERS_MAX),
         isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
     }
   }
 
   /** Checks a task, and waits with its image and secrets until the old task has ended or this one is withdrawn. */
-  async #standBy(spec: TaskSpec, link: ClusterLink, id: string): Promise<void> {
+  async #standBy(spec: TaskSpec, id: string): Promise<void> {
     await checkTask(spec)
-    if (link !== this.#link) return
+    if (this.#ended.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#standby.set(id, resolve)
-    this.#tell(link, { type: 'prepared', task: id })
+    this.#tell({ type: 'prepared', task: id })
     await promise
   }
 
@@ -300,13 +267,13 @@ export class ServiceAgent {
   }
 
   /** An address may have to be waited for. */
-  async #run(spec: TaskSpec, link: ClusterLink, id: string): Promise<TaskView> {
+  async #run(spec: TaskSpec, id: string): Promise<TaskView> {
     const { clock, tasks } = this.#parts
     const untilMs = clock.nowMs() + ADDRESS_WAIT_MS
     for (;;) {
       try {
         return await tasks.start(spec, () => {
-          if (link !== this.#link) throw new NotFoundError('this node has left the cluster')
+          if (this.#ended.aborted) throw new NotFoundError('this node has left the cluster')
           if (this.#machine?.isLive(id) !== true) throw new NotFoundError('task was shut down before it started')
         })
       } catch (error) {
@@ -318,34 +285,31 @@ export class ServiceAgent {
 
   /** Tell when a task without a check takes connections. */
   async #followPorts(id: string, container: string, awaited: Awaited): Promise<void> {
-    const link = this.#link
     const openPorts = this.#portsOf(container, awaited)
-    const ready = untilReady(openPorts, awaited, this.#parts.clock, this.#waits.signal)
+    const ready = untilReady(openPorts, awaited, this.#parts.clock, this.#ended)
     void this.#explain(id, ready, () => lackText(openPorts() ?? new Set(), awaited))
     const found = await ready
     if (found === null) return
     const listens = found < 0 ? undefined : found
-    this.#tell(link, { type: 'running', task: id, container, listens, pid: this.#pidOf(container) })
-    if (link === this.#link) await this.#learn(id, openPorts, listens)
+    this.#tell({ type: 'running', task: id, container, listens, pid: this.#pidOf(container) })
+    if (!this.#ended.aborted) await this.#learn(id, openPorts, listens)
   }
 
   /** Tell on how many ports a task listens, unless that is `known`. */
   async #learn(id: string, openPorts: OpenPorts, known: number | undefined): Promise<void> {
-    const link = this.#link
     await this.#parts.tasks.recovered
     this.#learning += 1
-    const listens = await listeningPorts(openPorts, this.#parts.clock, this.#waits.signal, () => this.#learning - 1)
+    const listens = await listeningPorts(openPorts, this.#parts.clock, this.#ended, () => this.#learning - 1)
     this.#learning -= 1
-    if (listens !== null && listens !== known) this.#tell(link, { type: 'listening', task: id, listens })
+    if (listens !== null && listens !== known) this.#tell({ type: 'listening', task: id, listens })
   }
 
   /** Tell why a task is not in service, where `ready` takes long to settle. */
   async #explain(id: string, ready: Promise<unknown>, why: () => string): Promise<void> {
-    const link = this.#link
-    const late = sleep(this.#parts.clock, LATE_MS, this.#waits.signal)
+    const late = sleep(this.#parts.clock, LATE_MS, this.#ended)
     const isLate = await Promise.race([ready.then(() => false), late.then(() => true)])
-    if (isLate && link === this.#link) {
-      this.#tell(link, { type: 'late', task: id, error: why().slice(0, ERROR_LETTERS_MAX) })
+    if (isLate && !this.#ended.aborted) {
+      this.#tell({ type: 'late', task: id, error: why().slice(0, ERROR_LETTERS_MAX) })
     }
   }
 
@@ -355,8 +319,7 @@ export class ServiceAgent {
   }
 
   #portsOf(container: string, { published }: Awaited): OpenPorts {
-    const link = this.#link
-    return () => link === this.#link && link !== null ? this.#parts.openPorts(container, published) : null
+    return () => this.#ended.aborted ? null : this.#parts.openPorts(container, published)
   }
 
   #pidOf(container: string): number | undefined {
@@ -366,40 +329,37 @@ export class ServiceAgent {
   /** Tell when a task with a check takes connections, and when it is not well any more. */
   async #followHealth(id: string, container: string): Promise<void> {
     const { log, tasks } = this.#parts
-    const link = this.#link
     const known = tasks.reaches(container, 'healthy', 'unhealthy')
     void this.#explain(id, known, () => `not healthy yet${colon(this.#saidOf(container))}`)
     let status = await known
     if (status === 'healthy') {
-      this.#tell(link, { type: 'running', task: id, container, pid: this.#pidOf(container) })
+      this.#tell({ type: 'running', task: id, container, pid: this.#pidOf(container) })
       status = await tasks.reaches(container, 'unhealthy')
     }
     if (status !== 'unhealthy') return
     const said = this.#saidOf(container)
     log.warn({ task: id, output: said, said }, 'service task is unhealthy')
-    this.#tell(link, { type: 'unhealthy', task: id,
+    this.#tell({ type: 'unhealthy', task: id,
       error: `${UNHEALTHY}${colon(said)}`.slice(0, ERROR_LETTERS_MAX) })
   }
 
   #watch(id: string, container: string): void {
     const { log, tasks } = this.#parts
-    const link = this.#link
     void tasks.ended(container).then(({ error, exitCode }) => {
-      if (this.#isStopped) return
-      this.#tell(link, { type: 'ended', task: id, exitCode, error, isInterrupted: this.#isInterrupted(container) })
+      if (this.#ended.aborted) return
+      this.#tell({ type: 'ended', task: id, exitCode, error, isInterrupted: this.#isInterrupted(container) })
     }).catch(error => log.error({ task: id, err: error }, 'failed to wait for task exit'))
   }
 
   /** An interrupted task is always replaced, so one that must never be restarted is not reported as such. */
   #isInterrupted(container: string): boolean {
     const { state, tasks } = this.#parts
-    const service = this.#link?.records.services.get(state.tasks.get(container)?.service?.service ?? '')
+    const service = this.#link.records.services.get(state.tasks.get(container)?.service?.service ?? '')
     return service?.spec.task.restart.condition !== 'none' && tasks.isInterrupted({ id: container })
   }
 
   async #stop(id: string): Promise<void> {
     const { log, tasks } = this.#parts
-    const link = this.#link
     const container = this.#local.get(id)
     try {
       if (container !== undefined) await tasks.stop(container)
@@ -407,25 +367,14 @@ export class ServiceAgent {
       if (!(error instanceof NotFoundError)) {
         log.error({ task: id, err: error }, 'failed to stop service task')
       }
-      this.#tell(link, { type: 'ended', task: id, exitCode: null })
+      this.#tell({ type: 'ended', task: id, exitCode: null })
     }
   }
 
   #forget(id: string): void {
     const container = this.#local.get(id)
     this.#local.delete(id)
-    if (container !== undefined) void this.#remove(container)
-  }
-
-  async #remove(container: string): Promise<void> {
-    const { log, tasks } = this.#parts
-    try {
-      await tasks.stop(container)
-      await tasks.remove(container, true, true, true)
-    } catch (error) {
-      if (error instanceof NotFoundError || this.#isStopped) return
-      log.error({ task: container, err: error }, 'failed to remove service task')
-    }
+    if (container !== undefined) void this.#parts.remove(container)
   }
 
   #now(): Now {
