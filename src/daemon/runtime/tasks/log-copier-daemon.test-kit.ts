@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { LogCopier } from './log-copier.ts'
 
 const [directory = '', ...scripts] = process.argv.slice(2)
@@ -12,7 +13,7 @@ const copier = new LogCopier({
   cgroup: null,
   log: pino({ level: 'silent' }),
   bytesMax: () => 2 ** 30,
-  clock: systemClock,
+  ...withLoops({ clock: systemClock }),
   earlier: () => [],
 })
 for (const [n, script] of scripts.entries()) {

@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import { isStopped, processStart, signalProcess } from '../../../kernel/process/processes.ts'
@@ -40,7 +41,7 @@ function nodeOf(t: ExecutionContext) {
       cgroup: null,
       log: pino({ level: 'silent' }),
       bytesMax: () => 2 ** 30,
-      clock: systemClock,
+      ...withLoops({ clock: systemClock }),
       earlier: () => earlier,
     })
     t.teardown(() => copier.close())

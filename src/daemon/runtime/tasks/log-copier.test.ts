@@ -1,12 +1,13 @@
 // The real copier between pipes and a log.
 import { execFileSync, spawn } from 'node:child_process'
-import { closeSync, readdirSync, readFileSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import { closeSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
 import { logTime } from '../../../base/log-time.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import type { LogLimits } from '../../../cluster/services/spec/log-options.ts'
 import { processStart } from '../../../kernel/process/processes.ts'
@@ -26,7 +27,7 @@ type Earlier = readonly { path: string; shim: number }[]
 
 const copierIn = (directory: string, bytesMax: () => number, earlier: Earlier = []): LogCopier => new LogCopier({
   pidPath: `${directory}/log-copier.pid`, cgroup: null, log: pino({ level: 'silent' }), bytesMax,
-  clock: systemClock, earlier: () => earlier })
+  ...withLoops({ clock: systemClock }), earlier: () => earlier })
 const textOf = async (path: string): Promise<string> =>
   (await readOutputPart(path, null, null, 2 ** 21)).bytes.toString('latin1')
 
@@ -166,6 +167,26 @@ test('a copier that is killed is replaced, also after the task has ended', async
   closeSync(pipes.output)
   await copier.end()
   t.is(await text(), 'one\ntwo\n')
+})
+
+test('a copier that exits at its start is reported until one runs, and no output is lost', async t => {
+  const path = tempLog(t)
+  const parts = withLoops({ clock: systemClock, log: pino({ level: 'silent' }) })
+  // It cannot join a control group whose list of processes is a directory.
+  const cgroup = `${dirname(path)}/cgroup`
+  mkdirSync(`${cgroup}/cgroup.procs`, { recursive: true })
+  const copier = new LogCopier({ ...parts, pidPath: `${dirname(path)}/log-copier.pid`, cgroup, bytesMax: () => LIMIT,
+    earlier: () => [] })
+  t.teardown(() => copier.end(path))
+  const pipes = copier.open(path)
+  t.teardown(() => Object.values(pipes).forEach(fd => closeSync(fd)))
+  writeSync(pipes.output, 'one\n')
+  await until(() => parts.loops.faults().some(({ forMs }) => forMs > 1500))
+  t.regex(parts.loops.faults()[0]!.error.message, /^the log copier exited with code \d+$/)
+  rmSync(`${cgroup}/cgroup.procs`, { recursive: true })
+  await until(() => parts.loops.faults().length === 0)
+  await until(async () => await textOf(path) === 'one\n')
+  rmSync(`${cgroup}/cgroup.procs`)
 })
 
 test('a copier ignores SIGTERM, passes half a record, and without a daemon ends with its pipes', async t => {

@@ -10,8 +10,9 @@ import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { overwriteFile } from '../../../base/atomic-files.ts'
-import type { Cancel } from '../../../base/clock.ts'
+import { sleep } from '../../../base/clock.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import type { LogLimits } from '../../../cluster/services/spec/log-options.ts'
@@ -32,7 +33,8 @@ const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded-gc', '--v8-poo
 const STREAMS = [{ stream: 'stdout', shimFd: 6 }, { stream: 'stderr', shimFd: 7 }] as const
 /** How long the copier may take for the rest after a task has ended. */
 const LOG_DRAIN_MS_MAX = 10_000
-const RESTART_DELAY_MS = 1000
+/** A copier that exits sooner has failed to start. */
+const STARTING_MS = 2000
 /** Descriptor 5 is the gate of the trigger. The line to descriptor 3 reports that it is in its control group. */
 const WAITER = ['/bin/sh', '-c', 'trap "" HUP INT TERM; echo >&3; read -r _ <&5; exec "$@" 5<&-', 'tapmesh-logs']
 /** With more logs, the copier starts without output, because each replacement of the waiter costs more. */
@@ -54,7 +56,7 @@ export type CopierRequest = Readonly<{
   end?: readonly Readonly<{ id: number; path: string }>[]
 }>
 
-export type CopierParts = Needs<'log' | 'clock'> & Readonly<{
+export type CopierParts = Needs<'log' | 'clock' | 'loops'> & Readonly<{
   /** Lists the copiers that may be running, one "PID START" per line. All releases must agree on it, and on SIGURG. */
   pidPath: string
   cgroup: string | null
@@ -70,6 +72,7 @@ type Running = Child & CopierProcess & Readonly<{ requests: Socket }>
 export class LogCopier {
   readonly #parts: CopierParts
   readonly #once = new LogOnce()
+  readonly #restarts: Loop
   /** By the path of the log. */
   readonly #sources = new Map<string, Source>()
   readonly #unanswered = new Map<number, Readonly<{ path: string; resolve: () => void }>>()
@@ -78,10 +81,13 @@ export class LogCopier {
   /** null: no waiter waits. */
   #trigger: OutputTrigger | null = null
   #takenOver: Promise<void> | null = null
-  #cancelRestart: Cancel | undefined
 
   constructor(parts: CopierParts) {
     this.#parts = parts
+    this.#restarts = parts.loops.add({ what: 'copy the output of tasks to their logs' }, async signal => {
+      this.#restart()
+      if (this.#running !== null) await Promise.race([this.#running.ended, sleep(parts.clock, STARTING_MS, signal)])
+    })
   }
 
   /** Takes over from the copier of an earlier daemon, once. Settles when that has written everything it read. */
@@ -159,7 +165,7 @@ export class LogCopier {
     if (running !== null && this.#trigger === null) await this.#drain('')
     else if (running !== null) await settlesWithin(running.notified, LOG_DRAIN_MS_MAX, this.#parts.clock)
     this.#wake()
-    this.#cancelRestart?.()
+    this.#restarts.stop()
     for (const path of this.#sources.keys()) this.#forget(path)
     this.#running?.requests.destroy()
     this.#running = null
@@ -248,7 +254,7 @@ export class LogCopier {
   }
 
   #start(): Running {
-    const { cgroup, log, pidPath } = this.#parts
+    const { cgroup, pidPath } = this.#parts
     const predecessors = this.#livingCopiers()
     if (cgroup !== null) makeCgroup(cgroup)
     const trigger = this.#trigger
@@ -281,8 +287,7 @@ export class LogCopier {
         if (this.#running !== running) return
         running.requests.destroy()
         this.#running = null
-        if (this.#once.isNew('exit', String(exitCode))) log.warn({ exitCode }, 'log copier exited; restarting it')
-        this.#restartLater()
+        this.#restarts.fail(new Error(`the log copier exited with code ${exitCode}`))
       })
     } finally {
       fds.forEach(closeDescriptor)
@@ -299,19 +304,12 @@ export class LogCopier {
     } else if (this.#once.isNew(line)) this.#parts.log.warn({ output: line }, 'log copier reported an error')
   }
 
-  /** The delay keeps a copier that fails at once from using the CPU. */
-  #restartLater(): void {
-    this.#cancelRestart?.()
-    this.#cancelRestart = this.#parts.clock.after(RESTART_DELAY_MS, () => this.#restart())
-  }
-
   #restart(): void {
     if (this.#running !== null || !this.#isNeeded()) return
     try {
       this.#start()
     } catch (err) {
-      if (this.#once.isNew('start', String(err))) this.#parts.log.error({ err }, 'failed to start log copier')
-      this.#restartLater()
+      this.#restarts.fail(err)
     }
   }
 

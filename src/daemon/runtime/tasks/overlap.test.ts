@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { withLoops } from '../../../base/loop.test-kit.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskCgroups } from './cgroups.ts'
@@ -22,7 +23,7 @@ function bench(t: ExecutionContext, complete: boolean) {
     log: pino({ level: 'silent' }),
     plane: { networksInUse: () => [], queueDrops: { end() {} } }, dns: { end() {} }, drift: { forget() {} } }
   const changes = new Exclusive()
-  const tasks = new Tasks({ ...parts, changes, clock: new FakeClock(0) } as unknown as TaskParts,
+  const tasks = new Tasks(withLoops({ ...parts, changes, clock: new FakeClock(0) }) as unknown as TaskParts,
     { pathOf: () => null, limitingOf: () => [] } as unknown as TaskCgroups)
   tasks.areRecovered()
   const duringChange = async <T>(command: () => Promise<T>, change: () => unknown): Promise<T> => {

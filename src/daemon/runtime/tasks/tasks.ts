@@ -53,7 +53,8 @@ const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
 /** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
 export const STARTS_AT_ONCE = 4
 
-export type TaskParts = Readonly<{ networks: Networks }> & AttachmentParts & Needs<'config' | 'clock' | 'changes' | 'modules'>
+export type TaskParts = Readonly<{ networks: Networks }> & AttachmentParts
+  & Needs<'config' | 'clock' | 'loops' | 'changes' | 'modules'>
 
 type Created = Readonly<{ task: TaskRecord; setUp: Promise<void> | null }>
 
@@ -88,7 +89,7 @@ export class Tasks {
     this.unit = new TasksUnit(log)
     this.remnants = new Remnants({ clock, log, directoryOf: id => taskDirectory(parts, { id }) })
     this.streams = new StreamsOfTasks({
-      log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
+      log, clock, loops: parts.loops, bytesMax: () => config.tasks.logOctetsMax,
       pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
       tasks: state.tasks, directoryOf: task => taskDirectory(parts, task),
     })
