@@ -1,8 +1,8 @@
 // The operations on floating addresses. They require a cluster, and only managers change them.
 import { isDeepStrictEqual } from 'node:util'
-import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { IpAddress, isLinkLocal, parseIp, Prefix } from '../../../base/ip.ts'
+import { until } from '../../../base/until.ts'
 import { IMPEDIMENT_TEXTS } from '../../../cluster/floating/fitness.ts'
 import { CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX, floatingKey,
   type FloatingRow } from '../../../cluster/floating/rows.ts'
@@ -184,8 +184,8 @@ export class FloatingAddresses {
   /** At most for two leases: nodes that have just started wait for one. */
   async #until(holds: () => boolean): Promise<void> {
     const { clock, config, state } = this.#parts
-    const endMs = clock.nowMs() + 2 * leaseMs(lifetimeSeconds(config.timers.failureDetectionMultiplier))
-    while (!holds() && clock.nowMs() < endMs && state.link !== null) await sleep(clock, POLL_MS)
+    const timeoutMs = 2 * leaseMs(lifetimeSeconds(config.timers.failureDetectionMultiplier))
+    await until(clock, () => holds() || state.link === null, { pollMs: POLL_MS, timeoutMs })
   }
 
   #problemsOf({ records }: ClusterLink, address: string, reports: readonly NodeReport[]): FloatingProblem[] {

@@ -1,10 +1,10 @@
 // Floating addresses on this node: gives the election the facts of the cluster and the host, and applies its results.
 // It sets the addresses itself, because a renewal must not wait for a pass of the reconciler.
-import { sleep } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
+import { until } from '../../../base/until.ts'
 import { supports } from '../../../cluster/features/level.ts'
 import { Election, type Standing } from '../../../cluster/floating/election.ts'
 import { FLOATING_MESSAGE } from '../../../cluster/floating/message.ts'
@@ -218,9 +218,8 @@ export class FloatingHolder implements HostFeature {
 
   async #until(holds: () => boolean, leastMs = 0): Promise<boolean> {
     const { clock, config } = this.#parts
-    const endMs = clock.nowMs() + Math.max(leastMs, WAIT.maxMs * config.timers.failureDetectionMultiplier)
-    while (!holds() && clock.nowMs() < endMs) await sleep(clock, WAIT.pollMs)
-    return holds()
+    const timeoutMs = Math.max(leastMs, WAIT.maxMs * config.timers.failureDetectionMultiplier)
+    return await until(clock, holds, { pollMs: WAIT.pollMs, timeoutMs }) ?? false
   }
 
   async #setUp(): Promise<void> {

@@ -1,9 +1,9 @@
 // Receives the Kubernetes objects from this node's agent, and holds new pods back until their rules are known.
 import { join } from 'node:path'
-import { sleep } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
+import { until } from '../../../base/until.ts'
 import { closingPolicy, KUBERNETES_OBJECTS_MAX, type KubernetesChange,
   type KubernetesUpdate } from '../../../cluster/policy/kubernetes.ts'
 import { namespaceOf, POD_UID_LABEL } from '../../../cluster/policy/pods.ts'
@@ -75,14 +75,16 @@ export class KubernetesSync {
    */
   async admit(labels: Readonly<Record<string, string>> | undefined): Promise<void> {
     const { clock, objects } = this.#parts
-    for (const endMs = clock.nowMs() + POD_WAIT_MS;; await sleep(clock, POLL_MS)) {
-      const pod = objects.podOf(labels)
-      if (pod === undefined || (pod.labels !== null && pod.namespaceLabels !== null && !this.#isApplying)) return
-      if (clock.nowMs() < endMs && !this.#updates.isClosed) continue
-      if (STATIC_POD_UID.test(labels?.[POD_UID_LABEL] ?? '')) return
-      throw new ConflictError(`the network policies of pod ${pod.namespace}/${pod.name} are unknown, because this node `
-        + 'has not received the pod from the Kubernetes API server; check the log of its tapmesh pod')
-    }
+    let pod = objects.podOf(labels)
+    let isKnown = false
+    await until(clock, () => {
+      pod = objects.podOf(labels)
+      isKnown = pod === undefined || (pod.labels !== null && pod.namespaceLabels !== null && !this.#isApplying)
+      return isKnown || this.#updates.isClosed
+    }, { pollMs: POLL_MS, timeoutMs: POD_WAIT_MS })
+    if (isKnown || STATIC_POD_UID.test(labels?.[POD_UID_LABEL] ?? '')) return
+    throw new ConflictError(`the network policies of pod ${pod!.namespace}/${pod!.name} are unknown, because this node `
+      + 'has not received the pod from the Kubernetes API server; check the log of its tapmesh pod')
   }
 
   /** A pod's policies are all in its namespace, and change together. Returns the number of omitted objects. */

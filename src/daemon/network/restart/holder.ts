@@ -2,8 +2,9 @@
 //
 // A successor loads its workers and copies the holder's descriptors. Only then does it send STOP_SIGNAL, on which the
 // holder stops its workers and releases the lock. Packets wait in the kernel's queues in between.
-import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, KernelError } from '../../../base/errors.ts'
+import { until } from '../../../base/until.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { closeTap, reopenTap, shareTap, stopSharingTaps, type Tap } from '../../../kernel/device/tap-device.ts'
 import { tryLock } from '../../../kernel/file-lock.ts'
@@ -120,14 +121,8 @@ export class Holder {
 }
 
 /** Calls `attempt` until it returns something, or for `timeoutMs`. */
-export async function poll<T>(clock: Clock, timeoutMs: number, attempt: () => T | null): Promise<T | null> {
-  const endMs = clock.nowMs() + timeoutMs
-  for (;;) {
-    const isLast = clock.nowMs() >= endMs
-    const result = attempt()
-    if (result !== null || isLast) return result
-    await sleep(clock, POLL_MS)
-  }
+export function poll<T>(clock: Clock, timeoutMs: number, attempt: () => T | null): Promise<T | null> {
+  return until(clock, attempt, { pollMs: POLL_MS, timeoutMs })
 }
 
 /** @param standby it has been asked to stop */

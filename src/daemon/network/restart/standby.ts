@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { type Clock, sleep, systemClock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
+import { until } from '../../../base/until.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { tryLockDirectory } from '../../../kernel/file-lock.ts'
 import { processStart } from '../../../kernel/process/processes.ts'
@@ -115,7 +116,8 @@ export async function runStandby(directory: string, clock: Clock = systemClock):
     for (const cancel of cancels) cancel()
     await holder.stop()
     for (const fd of held.values()) closeDescriptor(fd) // they reserve ports that the next daemon may release
-    while (resolver !== null && !isTerminated && isRetained(directory)) await sleep(clock, DISMISSAL_POLL_MS)
+    await until(clock, () => resolver === null || isTerminated || !isRetained(directory),
+      { pollMs: DISMISSAL_POLL_MS, timeoutMs: Infinity })
     await resolver?.drain()
   }
 }

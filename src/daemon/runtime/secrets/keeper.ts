@@ -1,12 +1,12 @@
 // Brings the content of secrets and configs to where it is needed. Managers store all of it, and fetch what they lack
 // from one another. A node whose tasks need some requests it from a manager, and stores nothing.
 import type { KeyObject } from 'node:crypto'
-import { sleep } from '../../../base/clock.ts'
 import { ConflictError, messageOf, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import type { Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
+import { until } from '../../../base/until.ts'
 import type { Member } from '../../../cluster/identity/member.ts'
 import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -200,16 +200,13 @@ export class SecretKeeper {
   }
 
   async #isEntitled(link: ClusterLink, kind: ContentKind, name: string, member: Member): Promise<boolean> {
-    const { clock } = this.#parts
-    const untilMs = clock.nowMs() + ROW_WAIT_MS
-    for (;;) {
+    const isEntitled = (): boolean => {
       const facts = rightsFacts(link.records, member.nodeId)
       const row = kind === 'secret' ? link.records.contents.secret.get(contentId(kind, name)) : undefined
       const scope = row === undefined ? null : loginScopeOf(row)
-      if (mayHave(member, kind, name, facts) || (scope !== null && mayHaveLogin(member, scope, facts))) return true
-      if (clock.nowMs() >= untilMs) return false
-      await sleep(clock, ROW_LOOK_MS)
+      return mayHave(member, kind, name, facts) || (scope !== null && mayHaveLogin(member, scope, facts))
     }
+    return await until(this.#parts.clock, isEntitled, { pollMs: ROW_LOOK_MS, timeoutMs: ROW_WAIT_MS }) ?? false
   }
 
   #fetch(link: ClusterLink, wanted: Wanted): Promise<Uint8Array> {

@@ -1,6 +1,7 @@
 // Detects a command that daemonizes: its process exits at once, and its children keep running. A task ends with its
 // process, which kills the others, so the user gets advice on keeping the command in the foreground.
-import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { until } from '../../../base/until.ts'
 import { programsIn } from '../../../kernel/process/cgroup.ts'
 import type { TaskRecord } from '../../store/state.ts'
 
@@ -25,13 +26,10 @@ export async function backgroundReason(task: Ended, cgroup: string | null, clock
   if (exitCode !== 0 || state !== 'running' || !(livedMs < AT_ONCE_MS)) return null
   // The kernel kills all processes of a container with its first one, so none is left to detect.
   if (runtime === 'crun') return command.length === 1 ? backgroundText(command, []) : null
-  const untilMs = clock.nowMs() + SETTLED_MS
-  for (;;) {
-    const left = cgroup === null ? [] : programsIn(cgroup)
-    if (left.length === 0) return null
-    if (clock.nowMs() > untilMs) return backgroundText(command, left)
-    await sleep(clock, LOOK_MS)
-  }
+  if (cgroup === null) return null
+  await until(clock, () => programsIn(cgroup).length === 0, { pollMs: LOOK_MS, timeoutMs: SETTLED_MS })
+  const left = programsIn(cgroup)
+  return left.length === 0 ? null : backgroundText(command, left)
 }
 
 /** How to keep a program in the foreground: the arguments to add, and those to remove. */

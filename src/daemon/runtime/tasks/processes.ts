@@ -3,9 +3,10 @@
 import { existsSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { overwriteFile } from '../../../base/atomic-files.ts'
-import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
+import { until } from '../../../base/until.ts'
 import type { FilledFile } from '../../../cluster/secrets/rows.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
@@ -277,18 +278,17 @@ export async function killRest({ id, netns, isNetnsShared, cgroup, limiting }: H
   clock: Clock): Promise<boolean> {
   const isContained = !everyone && cgroup !== null && existsSync(cgroup)
   const ours = namespaceOf(process.pid, 'uts')
-  const deadline = clock.nowMs() + KILL_TIMEOUT_MS
-  for (;;) {
+  const killRest = (): boolean => {
     const inside = isContained ? [] : netns === null || isNetnsShared === true ? pidsOfTask({ id, cgroup })
       : pidsInNetns(`${NETNS_DIRECTORY}/${netns}`).filter(pid => everyone || namespaceOf(pid, 'uts') !== ours)
     const left = [...new Set([...inside, ...limiting.flatMap(pidsInCgroup)])].filter(pid => processStart(pid) !== null)
     const isPopulated = cgroup !== null && isCgroupPopulated(cgroup)
     if (left.length === 0 && !isPopulated) return true
-    if (clock.nowMs() > deadline) return false
     if (isPopulated) killCgroup(cgroup)
     for (const pid of left) signalProcess(pid, 'SIGKILL')
-    await sleep(clock, KILL_POLL_MS)
+    return false
   }
+  return await until(clock, killRest, { pollMs: KILL_POLL_MS, timeoutMs: KILL_TIMEOUT_MS }) ?? false
 }
 
 export function environmentOf(task: TaskRecord, home: string): Record<string, string> {

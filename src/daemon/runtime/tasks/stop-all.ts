@@ -1,10 +1,11 @@
 // The stop command of tapmesh-tasks.service. It stops all tasks in parallel, each as `tapmesh stop` would. It does not
 // use the daemon, which may be stopped or hung, or its configuration, which may be invalid.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { listOrEmpty } from '../../../base/read-file.ts'
+import { until } from '../../../base/until.ts'
 import { nodeErrorCode } from '../../../kernel/node-error.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
 import { thawCgroups } from '../../../kernel/process/cgroup-freezer.ts'
@@ -29,7 +30,7 @@ type Parts = Readonly<{
 export async function stopAllTasks(directory: string, parts: Parts): Promise<void> {
   const seen = new Set<string>()
   let stopping = 0
-  for (;;) {
+  await until(parts.clock, () => {
     // Listed again, because a task that was being set up appears later.
     for (const file of listOrEmpty(directory).filter(name => name.endsWith('.json') && !seen.has(name))) {
       seen.add(file)
@@ -38,10 +39,9 @@ export async function stopAllTasks(directory: string, parts: Parts): Promise<voi
         if (nodeErrorCode(error) !== 'ENOENT') parts.report(`cannot stop the task in ${file}: ${messageOf(error)}`)
       }).finally(() => stopping -= 1)
     }
-    if (stopping === 0) return
-    parts.onWait()
-    await sleep(parts.clock, POLL_MS)
-  }
+    if (stopping > 0) parts.onWait()
+    return stopping === 0
+  }, { pollMs: POLL_MS, timeoutMs: Infinity })
 }
 
 async function stopTask(path: string, { clock, report }: Parts): Promise<void> {

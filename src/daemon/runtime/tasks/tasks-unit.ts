@@ -5,9 +5,10 @@
 //   ID.json   how to stop a running task. stop-all.ts reads these, so that it needs no daemon.
 import { existsSync, rmSync } from 'node:fs'
 import { replaceUnsynced } from '../../../base/atomic-files.ts'
-import { type Clock, sleep } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import { until } from '../../../base/until.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { Home } from './processes.ts'
@@ -47,8 +48,7 @@ export class TasksUnit {
 
   /** Settles when the unit accepts tasks, or after UNIT_WAIT_MS. */
   async waitForStart(clock: Clock): Promise<void> {
-    const deadlineMs = clock.nowMs() + UNIT_WAIT_MS
-    while (!this.acceptsTasks && clock.nowMs() < deadlineMs) await sleep(clock, POLL_MS)
+    await until(clock, () => this.acceptsTasks, { pollMs: POLL_MS, timeoutMs: UNIT_WAIT_MS })
   }
 
   /** @throws ConflictError unless the unit accepts tasks */

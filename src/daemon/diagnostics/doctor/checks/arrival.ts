@@ -1,7 +1,8 @@
 // Finds where frames from other nodes are lost when they do not reach the daemon. libpcap sees what a device receives
 // before any firewall does.
-import { type Clock, sleep } from '../../../../base/clock.ts'
+import type { Clock } from '../../../../base/clock.ts'
 import { familyOf } from '../../../../base/ip.ts'
+import { until } from '../../../../base/until.ts'
 import { ipOfOctets } from '../../../../kernel/ip-octets.ts'
 import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
 import { ETHER_TYPE, ETHERTYPE_IPV6 } from '../../../../wire/ether.ts'
@@ -68,11 +69,10 @@ export const arrival: Check = {
 /** The faults that outlast their probes: if a port has just been opened, the probe that arrived clears its fault. */
 export async function remainingFaults(before: readonly TunnelFault[], current: () => readonly TunnelFault[],
   arrived: ReadonlySet<string>, clock: Clock): Promise<TunnelFault[]> {
-  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-    const faults = current().filter(({ from }) => before.some(one => one.from.address === from.address))
-    if (waitedMs >= RECHECK_MS || !faults.some(({ from }) => arrived.has(from.address))) return faults
-    await sleep(clock, LOOK_MS)
-  }
+  const remaining = (): TunnelFault[] => current().filter(({ from }) => before.some(one => one.from.address === from.address))
+  await until(clock, () => !remaining().some(({ from }) => arrived.has(from.address)),
+    { pollMs: LOOK_MS, timeoutMs: RECHECK_MS })
+  return remaining()
 }
 
 /**
@@ -93,11 +93,9 @@ async function sourcesSeen(parts: DoctorParts, addresses: readonly string[], sig
       seen.add(advertised.get(source) ?? source)
     })
   try {
-    const endMs = clock.nowMs() + WITNESS_MS
-    while (clock.nowMs() < endMs && !addresses.every(address => seen.has(address))) {
-      await sleep(clock, LOOK_MS, signal)
-      signal.throwIfAborted()
-    }
+    await until(clock, () => addresses.every(address => seen.has(address)),
+      { pollMs: LOOK_MS, timeoutMs: WITNESS_MS, signal })
+    signal.throwIfAborted()
   } finally {
     end()
   }

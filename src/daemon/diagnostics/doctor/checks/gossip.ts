@@ -1,5 +1,5 @@
 // Gossip that is blocked in one direction, or that arrives from another address or port than the advertised one.
-import { sleep } from '../../../../base/clock.ts'
+import { until } from '../../../../base/until.ts'
 import { hostOf } from '../../../../cluster/mesh/address.ts'
 import type { PeerView } from '../../../orchestrator/membership/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
@@ -14,14 +14,13 @@ export const gossip: Check = {
   run: async (parts, signal) => {
     const { cluster, config, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    const endMs = parts.clock.nowMs() + LASTING_MS
-    let doubted = doubtsOf(cluster.peers())
-    while (doubted.size > 0 && parts.clock.nowMs() < endMs) {
-      await sleep(parts.clock, LOOK_MS, signal)
-      signal.throwIfAborted()
+    const doubted = doubtsOf(cluster.peers())
+    await until(parts.clock, () => {
       const now = doubtsOf(cluster.peers())
-      doubted = new Map([...doubted].filter(([name, reason]) => now.get(name) === reason))
-    }
+      for (const [name, reason] of doubted) if (now.get(name) !== reason) doubted.delete(name)
+      return doubted.size === 0
+    }, { pollMs: LOOK_MS, timeoutMs: LASTING_MS, signal })
+    signal.throwIfAborted()
     for (const { name, status } of cluster.nodes()) if (status === 'Restarting') doubted.delete(name)
     const self = config.node.name
     const peers = new Map(cluster.peers().map(peer => [peer.name, peer]))
