@@ -77,6 +77,15 @@ test('the interval skips the passes that a slow one overlaps, and may be longer 
   t.deepEqual(starts, [100_000, 300_000, 500_000])
 })
 
+test('the interval can be stopped and started again', t => {
+  const { clock, loop, starts } = setUp({ everyMs: 100 })
+  for (const step of [() => loop.start(), () => loop.stopInterval(), () => loop.start()]) {
+    step()
+    clock.advance(150)
+  }
+  t.deepEqual(starts, [100, 400])
+})
+
 for (const ms of [0, 100]) {
   test(`an error is logged once, retried with backoff, and cleared by a success (passes of ${ms} ms)`, async t => {
     const { advance, logged, loop, loops, starts, work } = setUp({ backoff: { firstMs: 200, maxMs: 800 } })
@@ -121,7 +130,7 @@ test('after resetBackoff(), the delays start again', t => {
   t.deepEqual(starts, [0, 1000, 3000, 7000, 8000, 10_000])
 })
 
-test('retries replace the interval, and are no further apart', t => {
+test('retries replace the interval, and are at least as frequent', t => {
   const { clock, loop, starts, work } = setUp({ everyMs: 3000 })
   work.error = new Error('full')
   loop.start()

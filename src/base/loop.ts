@@ -114,6 +114,12 @@ class Loop {
     })
   }
 
+  /** Until the next start(). Requests and retries still cause passes. */
+  stopInterval(): void {
+    this.#cancelInterval?.()
+    this.#cancelInterval = undefined
+  }
+
   /** Asks for a pass in `inMs`, unless one is due earlier. It never starts within this call. */
   request(inMs = 0): void {
     this.#timer.callIn(inMs)
@@ -169,7 +175,7 @@ class Loop {
   readonly stop = (): void => {
     this.#spec.signal?.removeEventListener('abort', this.stop)
     this.#timer.close()
-    this.#cancelInterval?.()
+    this.stopInterval()
     this.#onStop()
     this.#stopping.abort()
   }

@@ -33,10 +33,12 @@ export class Lans {
   /** By node, and by its address: the last round in which that counts. */
   readonly #shared = new Map<string, Map<string, number>>()
   #rounds = 0
-  #loop: Loop | undefined
+  readonly #loop: Loop
 
   constructor(parts: Parts) {
     this.#parts = parts
+    const everyMs = LAN_ROUND_MS * parts.config.timers.failureDetectionMultiplier
+    this.#loop = parts.loops.add({ what: 'check the LANs of floating addresses', everyMs }, () => this.#round())
   }
 
   stateOf(device: LanDevice): LanState {
@@ -45,11 +47,8 @@ export class Lans {
 
   /** No timer runs without floating addresses. */
   follow(): void {
-    const { config, link, loops } = this.#parts
-    if (link.records.floating.size === 0) return this.close()
-    const everyMs = LAN_ROUND_MS * config.timers.failureDetectionMultiplier
-    this.#loop ??= loops.add({ what: 'check the LANs of floating addresses', everyMs }, () => this.#round())
-    this.#loop.start()
+    if (this.#parts.link.records.floating.size === 0) this.#clear()
+    else this.#loop.start()
   }
 
   hear(node: string, addresses: readonly string[]): void {
@@ -61,8 +60,12 @@ export class Lans {
   }
 
   close(): void {
-    this.#loop?.stop()
-    this.#loop = undefined
+    this.#loop.stop()
+    this.#clear()
+  }
+
+  #clear(): void {
+    this.#loop.stopInterval()
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
     this.#shared.clear()

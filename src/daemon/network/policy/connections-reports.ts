@@ -40,17 +40,21 @@ export class ReportReader {
   readonly #parts: ReportParts
   /** The selected tasks, by their number in reports. */
   readonly #tasks = new Map<number, Readonly<{ name: string; selection: Selection }>>()
-  #loop: Loop | undefined
+  readonly #loop: Loop
 
   constructor(parts: ReportParts) {
     this.#parts = parts
+    this.#loop = parts.loops.add(
+      { what: 'record the connections that policies select', severity: 'warning', everyMs: READ_INTERVAL_MS },
+      () => this.read(),
+    )
     parts.policies.selected.watch((id, selection) => {
       // The waiting reports were made under the previous selection.
       if (this.#tasks.has(taskNumber(id))) this.read()
       if (selection === undefined) this.#tasks.delete(taskNumber(id))
       else this.#tasks.set(taskNumber(id), { name: parts.state.tasks.get(id)?.name ?? id, selection })
-      if (this.#tasks.size === 0) this.stop()
-      else this.#start()
+      if (this.#tasks.size === 0) this.#loop.stopInterval()
+      else this.#loop.start()
     })
   }
 
@@ -73,16 +77,7 @@ export class ReportReader {
   }
 
   stop(): void {
-    this.#loop?.stop()
-    this.#loop = undefined
-  }
-
-  #start(): void {
-    this.#loop ??= this.#parts.loops.add(
-      { what: 'record the connections that policies select', severity: 'warning', everyMs: READ_INTERVAL_MS },
-      () => this.read(),
-    )
-    this.#loop.start()
+    this.#loop.stop()
   }
 
   #record(report: ConnectionReport, network: Readonly<{ id: string; name: string }> | undefined): void {

@@ -54,17 +54,18 @@ export type HandedDevice = Readonly<{ device: string; isInternal: boolean }>
 
 export class EngineEndpoints {
   readonly #parts: EngineEndpointsParts
-  #watching: Loop | undefined
+  readonly #watching: Loop
   /** The IDs of the tasks for which a check of the device is queued. */
   readonly #looking = new Set<string>()
 
   constructor(parts: EngineEndpointsParts) {
     this.#parts = parts
+    this.#watching = parts.loops.add({ what: 'find the devices of new containers', everyMs: WATCH_MS },
+      () => this.#lookAtWaiting())
   }
 
   stop(): void {
-    this.#watching?.stop()
-    this.#watching = undefined
+    this.#watching.stop()
   }
 
   /**
@@ -124,7 +125,7 @@ export class EngineEndpoints {
         state.taps.set(endpoint.portId, await openWaiting(this.#parts.host, device,
           { mac: endpoint.mac, mtu: network.mtu }, plane.tapKind))
       }
-      this.#watch()
+      this.#watching.start()
       return { device, isInternal: network.internal }
     })
   }
@@ -229,13 +230,10 @@ export class EngineEndpoints {
   }
 
   /** Polls until no device is waiting any more. Overdue ones are left to the reconciler. */
-  #watch(): void {
-    this.#watching ??= this.#parts.loops.add({ what: 'find the devices of new containers', everyMs: WATCH_MS }, () => {
-      const waiting = this.#parts.state.tasks.list().filter(({ handedOver }) => typeof handedOver?.device === 'string')
-      if (waiting.length === 0) this.stop()
-      for (const task of waiting) if (!this.#looking.has(task.id) && this.#isMoved(task)) this.#lookSoon(task)
-    })
-    this.#watching.start()
+  #lookAtWaiting(): void {
+    const waiting = this.#parts.state.tasks.list().filter(({ handedOver }) => typeof handedOver?.device === 'string')
+    if (waiting.length === 0) this.#watching.stopInterval()
+    for (const task of waiting) if (!this.#looking.has(task.id) && this.#isMoved(task)) this.#lookSoon(task)
   }
 
   #isMoved({ endpoints }: TaskRecord): boolean {
@@ -276,7 +274,7 @@ export class EngineEndpoints {
     const tap = await reopenWaiting(host, device, { mac: endpoint.mac, mtu }, plane.tapKind)
     if (tap === null) return await findNetnsOf(endpoint.mac) ?? 'none'
     state.taps.set(endpoint.portId, tap)
-    this.#watch()
+    this.#watching.start()
     return 'host'
   }
 

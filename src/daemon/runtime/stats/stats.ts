@@ -44,11 +44,13 @@ export class TaskStats {
   readonly #meters = new WeakMap<TaskRecord, Meter>()
   readonly #watches = new Set<Watch>()
   readonly #files = new CounterFiles()
-  #loop: Loop | null = null
+  readonly #loop: Loop
 
   constructor(parts: Parts, cgroups: Pick<TaskCgroups, 'groupsOf'>) {
     this.#parts = parts
     this.#cgroups = cgroups
+    this.#loop = parts.loops.add({ what: 'sample task stats', severity: 'warning', everyMs: STATS_INTERVAL_MS },
+      () => this.#deliver())
   }
 
   /** null: the task has no process. */
@@ -72,12 +74,10 @@ export class TaskStats {
 
   /** Delivers a sample at once, and then every second until canceled. */
   watch(task: TaskRecord, watcher: StatsWatcher): Cancel {
-    const { clock, loops } = this.#parts
+    const { clock } = this.#parts
     const watch = { task, watcher, sinceMs: clock.nowMs() }
     watcher.onSample(this.read(task))
     this.#watches.add(watch)
-    this.#loop ??= loops.add({ what: 'sample task stats', severity: 'warning', everyMs: STATS_INTERVAL_MS },
-      () => this.#deliver())
     this.#loop.start()
     return () => this.#unwatch(watch)
   }
@@ -85,8 +85,7 @@ export class TaskStats {
   #unwatch(watch: Watch): void {
     this.#watches.delete(watch)
     if (this.#watches.size > 0) return
-    this.#loop?.stop()
-    this.#loop = null
+    this.#loop.stopInterval()
     this.#files.closeAll()
   }
 
