@@ -70,7 +70,9 @@ import { withHostNetwork } from './runtime/tasks/host-network.ts'
 import { removeIdleHistory } from './runtime/tasks/idle-history.ts'
 import { makeVolumeControl } from './runtime/volumes/control.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes' | 'modules'> & Readonly<{
+type Shared = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state' | 'plane' | 'host' | 'changes' | 'modules'>
+
+type Parts = Shared & Readonly<{
   ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   reconciler: HostReconciler
   history: History

@@ -26,6 +26,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   clocks: '节点时钟不同步',
   tables: '各节点的集群状态不一致',
   generation: '数据包处理线程的转发表已过期',
+  background: '守护进程的后台工作失败或停滞',
   buffers: '数据包处理线程来不及处理流量',
   flows: '流表已满或即将写满',
   'host-limits': '主机的资源用量接近上限',

@@ -15,7 +15,9 @@ import type { Finding } from './views.ts'
 
 export type { Finding } from './views.ts'
 
-export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'modules'> & Readonly<{
+type Shared = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state' | 'plane' | 'host' | 'modules'>
+
+export type DoctorParts = Shared & Readonly<{
   /** The same view as `tapmesh status`, so that both agree. It is read once for all checks. */
   status: StatusView
   cluster: Cluster

@@ -1,6 +1,7 @@
 // The checks that the daemon runs, in the order of definitions.ts.
 import type { Check } from './check.ts'
 import { arrival } from './checks/arrival.ts'
+import { background } from './checks/background.ts'
 import { buffers } from './checks/buffers.ts'
 import { certificate } from './checks/certificate.ts'
 import { changes } from './checks/changes.ts'
@@ -38,6 +39,6 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 export const CHECKS: readonly Check[] = [
   requirements, status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
-  clocks, tables, generation, buffers, flows, hostLimits,
+  clocks, tables, generation, background, buffers, flows, hostLimits,
   services, volumes, changes, names, config, certificate, versions, leftovers,
 ]

@@ -99,6 +99,9 @@ export const DOCTOR_CHECKS = [
   { id: 'generation', label: 'workers', severity: 'error', scope: 'node',
     title: 'packet workers have current forwarding tables',
     description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },
+  { id: 'background', severity: 'error', scope: 'node', title: "the daemon's background work succeeds",
+    description: 'Reports background work whose last attempt has failed or is stuck, with the cause; only warns if '
+      + 'tasks and traffic do not depend on it at once.' },
   { id: 'buffers', severity: 'warning', scope: 'node', title: 'packet workers keep up with incoming traffic',
     description: 'Reports recent kernel drops from full socket buffers and TAP queues.' },
   { id: 'flows', severity: 'error', scope: 'node', title: 'the tables that tasks share have free capacity',
