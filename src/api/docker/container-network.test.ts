@@ -122,6 +122,22 @@ test('after a reboot, a guest waits for its owner without using up its restarts'
   for (const name of names) t.is(control.tasks.find(name).container!.restartCount, 1, name)
 })
 
+test("doctor names a guest that has lost its owner's network, until it is restarted", async t => {
+  const { client, docker, run } = await guestLab(t)
+  const findings = async (): Promise<string[]> =>
+    (await client.doctor()).checks.find(({ name }) => name === 'tasks')!.findings
+      .map(({ mend, text }) => `${text.replace(/ has only the loopback interface.*shared/, '')}; ${mend}`)
+  await run('app', JOIN)
+  await docker.post('/containers/vpn/stop')
+  t.deepEqual(await findings(), ['task app, vpn, has stopped; start vpn, then: docker restart app'])
+  await docker.post('/containers/vpn/start')
+  t.deepEqual(await findings(), ['task app, vpn, was restarted; docker restart app'])
+  await docker.post('/containers/app/restart')
+  t.deepEqual(await findings(), [])
+  await client.removeTask('vpn', true)
+  t.deepEqual(await findings(), ['task app was removed; recreate app with the network of a running task'])
+})
+
 test('`run` joins any task of its node, and a service cannot', async t => {
   const { client, ownerId, refusal } = await guestLab(t)
   const guest = { command: ['sleep', '9'], networks: [{ network: 'container:vpn' }] }

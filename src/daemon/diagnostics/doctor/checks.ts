@@ -31,6 +31,7 @@ import { status } from './checks/status.ts'
 import { strangers } from './checks/strangers.ts'
 import { subnets } from './checks/subnets.ts'
 import { tables } from './checks/tables.ts'
+import { tasks } from './checks/tasks.ts'
 import { tunnels } from './checks/tunnels.ts'
 import { versions } from './checks/versions.ts'
 import { volumes } from './checks/volumes.ts'
@@ -40,5 +41,5 @@ export const CHECKS: readonly Check[] = [
   requirements, status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
   clocks, tables, generation, background, buffers, flows, hostLimits,
-  services, volumes, changes, names, config, certificate, versions, leftovers,
+  services, tasks, volumes, changes, names, config, certificate, versions, leftovers,
 ]
