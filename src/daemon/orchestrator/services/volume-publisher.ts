@@ -3,7 +3,7 @@
 // After a restore or on a new disk, the cluster knows better than the directory which volumes the node had. So until the
 // node has the cluster's rows, it overwrites none of them, and counts each volume that they list and it lacks as lost.
 import { isDeepStrictEqual } from 'node:util'
-import { Throttle } from '../../../base/throttle.ts'
+import type { Loop } from '../../../base/loop.ts'
 import type { ClusterFacts } from '../../../cluster/services/facts.ts'
 import { isRemovedSlot } from '../../../cluster/services/placement/former-slots.ts'
 import { slotKey, slotOfKey } from '../../../cluster/services/placement/vacancies.ts'
@@ -20,10 +20,9 @@ import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { phaseOf } from '../../store/task-phase.ts'
 
-const RETRY_MS = 5000
 const LOST_POLL_MS = 5000
 
-type Parts = Needs<'clock' | 'log' | 'state'>
+type Parts = Needs<'log' | 'loops' | 'state'>
 
 const mountedBy = ({ mounts }: TaskRecord): string[] =>
   mounts.flatMap(({ source, type }) => (type === 'volume' && source !== undefined ? [source] : []))
@@ -53,9 +52,8 @@ export class VolumePublisher {
   /** Names to read from the disk again. */
   readonly #stale = new Set<string>()
   readonly #lost = new Set<string>()
-  readonly #passes: Throttle
+  readonly #passes: Loop
   #link: ClusterLink | null = null
-  #cancelPoll = (): void => {}
   #isListed = false
   /** Set while the cluster may have rows of this node that it has not seen. `removed`: by a user, in that time. */
   #recovery: Readonly<{ removed: Set<string>; unwatch: () => void }> | null = null
@@ -63,7 +61,8 @@ export class VolumePublisher {
   constructor(parts: Parts, store: VolumeStore) {
     this.#parts = parts
     this.#store = store
-    this.#passes = new Throttle(parts.clock, () => this.#pass())
+    this.#passes = parts.loops.add({ what: 'publish the volumes of this node', everyMs: LOST_POLL_MS },
+      () => this.#pass())
     store.onChange = name => {
       if (this.#recovery !== null && store.find(name) === null && !store.isLost(name)) this.#recovery.removed.add(name)
       this.#changed(name)
@@ -80,12 +79,12 @@ export class VolumePublisher {
       this.#startRecovery(link)
     }
     this.#link = link
-    this.#pass()
+    this.#passes.run()
   }
 
   /** Must be called when the state of this node's tables has changed, before the node claims slots. */
   followReplica(link: ClusterLink): void {
-    if (this.#recovery !== null && link.replica.may('run tasks')) this.#pass()
+    if (this.#recovery !== null && link.replica.may('run tasks')) this.#passes.run()
   }
 
   /** The store learns of each row as it arrives, and so before any task can start. */
@@ -129,26 +128,21 @@ export class VolumePublisher {
   #changed(name: string): void {
     if (this.#link === null || this.#link !== this.#parts.state.link) return
     this.#stale.add(name)
-    this.#passes.callIn(0)
+    this.#passes.request()
   }
 
   #pass(): void {
-    this.#cancelPoll()
+    this.#passes.stopInterval()
     const link = this.#link
     if (link === null || link !== this.#parts.state.link) return
-    try {
-      if (this.#recovery !== null && link.replica.may('run tasks')) this.#endRecovery()
-      if (!this.#isListed) this.#list()
-      for (const name of this.#lost) this.#stale.add(name)
-      this.#read()
-      const writes = [...this.#ownWrites(link), ...(link.isManager ? removedWrites(link) : [])]
-      if (writes.length > 0) link.write(writes)
-      // A user may put a directory back, or mount its disk.
-      if (this.#lost.size > 0) this.#cancelPoll = this.#parts.clock.every(LOST_POLL_MS, () => this.#pass())
-    } catch (error) {
-      this.#parts.log.error({ err: error }, 'failed to publish the volumes of this node; retrying')
-      this.#passes.callIn(RETRY_MS)
-    }
+    if (this.#recovery !== null && link.replica.may('run tasks')) this.#endRecovery()
+    if (!this.#isListed) this.#list()
+    for (const name of this.#lost) this.#stale.add(name)
+    this.#read()
+    const writes = [...this.#ownWrites(link), ...(link.isManager ? removedWrites(link) : [])]
+    if (writes.length > 0) link.write(writes)
+    // A user may put a directory back, or mount its disk.
+    if (this.#lost.size > 0) this.#passes.start()
   }
 
   #list(): void {
