@@ -30,6 +30,7 @@ import { Inbox } from '../cluster/tables/inbox.ts'
 import type { Row } from '../cluster/tables/rows.ts'
 import { Tables } from '../cluster/tables/tables.ts'
 import { reusedGcm } from '../kernel/aes-gcm.ts'
+import { HeldMessages } from './held-messages.ts'
 
 /** What SWIM knows of another member. */
 export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'heardMs' | 'roundTripMs'> & Readonly<{
@@ -96,8 +97,6 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order'> & Readonly<{
   onEvent: (what: string, name: string, detail: unknown) => void
 }>
 
-/** Of the messages that wait for one sync. Gossip repeats what is dropped. */
-const HELD_MESSAGES_MAX = 4096
 const NO_RESPONSE = 'no node responded'
 
 export class ClusterNode {
@@ -117,8 +116,7 @@ export class ClusterNode {
   readonly #crowded: RateLimitedLog
   readonly #conflicts: RateLimitedLog
   readonly #twins: RateLimitedLog
-  /** The messages that wait until the last rows of this node are on disk. */
-  #held: Parameters<ClusterNode['send']>[] | null = null
+  readonly #held: HeldMessages<Parameters<ClusterNode['send']>>
   #isBusy = false
   #joinFailure = NO_RESPONSE
   #epoch: number
@@ -131,6 +129,7 @@ export class ClusterNode {
     const { epoch, restored } = parts.store
     this.#parts = parts
     this.#alarm = makeAlarm(clock)
+    this.#held = new HeldMessages({ clock, sync: () => parts.store.sync(), send: message => this.send(...message) })
     this.#epoch = epoch
     const random = makeRandom(randomInt(2 ** 32))
     this.mesh = new Mesh({
@@ -272,8 +271,7 @@ export class ClusterNode {
 
   /** As send(), for a message that relies on this node's rows: a power failure must not take those back. */
   sendWhenSaved(...message: Parameters<ClusterNode['send']>): void {
-    if (this.#held === null) this.send(...message)
-    else if (this.#held.length < HELD_MESSAGES_MAX) this.#held.push(message)
+    this.#held.send(message)
   }
 
   /** Exchanges the lists of members with the node at this address. */
@@ -312,7 +310,7 @@ export class ClusterNode {
    */
   async leave(timeoutMs: number, isHeard?: () => Promise<unknown>): Promise<void> {
     this.#step({ type: 'leave' })
-    await settlesWithin(this.#parts.store.sync().catch(() => {}), timeoutMs, this.#parts.clock)
+    await settlesWithin(this.#held.released, timeoutMs, this.#parts.clock)
     await isHeard?.()
     this.#driver.handle({ type: 'leave' })
     if (this.members().length > 0) await settlesWithin(this.#gone.promise, timeoutMs, this.#parts.clock)
@@ -323,6 +321,7 @@ export class ClusterNode {
     this.#step({ type: 'stop' })
     this.#isClosed = true
     this.#alarm.clear()
+    this.#held.close()
     this.#joined.resolve()
     for (const check of this.#checks) check()
     for (const limited of [this.#crowded, this.#conflicts, this.#twins]) limited.close()
@@ -413,7 +412,7 @@ export class ClusterNode {
     switch (effect.type) {
       case 'persist':
         store.save(effect.change)
-        return void (effect.hasOwnRows && this.#holdMessages())
+        return void (effect.hasOwnRows && this.#held.noteWrite())
       case 'send': return this.sendWhenSaved(effect.to, effect.octets, effect.reliable)
       case 'changed': return onRows(effect.changes)
       case 'restarting': return onRestarting(effect.nodes)
@@ -424,13 +423,6 @@ export class ClusterNode {
       case 'notice': return this.#notice(effect.notice)
       default: return log.warn({ effect }, 'unknown table effect')
     }
-  }
-
-  async #holdMessages(): Promise<void> {
-    const held: Parameters<ClusterNode['send']>[] = this.#held = []
-    await this.#parts.store.sync().catch(() => {}) // the other nodes keep the rows while this disk fails
-    if (this.#held === held) this.#held = null
-    for (const message of held) this.send(...message)
   }
 
   #notice(notice: Notice): void {

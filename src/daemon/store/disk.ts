@@ -8,6 +8,8 @@ const ignore = (): void => {}
 export class Disk {
   /** Runs a job while no local change is in progress. The daemon sets it. */
   betweenChanges: (job: () => Promise<void>) => Promise<void> = job => job()
+  /** Why the job that saves new keys has failed. Cluster rows are refused meanwhile, because they announce those keys. */
+  keysFailure: Error | null = null
   #last: Promise<void> | null = null
   readonly #required = new Set<Promise<unknown>>()
   /** For each request in progress, the first required write that has failed. */

@@ -95,6 +95,16 @@ export class StoreKeeper {
     if (this.#isClosed) throw new ConflictError('the daemon is stopping')
   }
 
+  /**
+   * As sync(), for a job of the disk: it covers the rows from before that job.
+   * @throws StorageError, also while refused rows wait, unless they wait for the keys
+   */
+  async syncInJob(): Promise<void> {
+    if (this.#disk.keysFailure === null) this.retry()
+    await this.#log.sync()
+    if (this.#saver.isWaiting && this.#disk.keysFailure === null) throw this.#refusal
+  }
+
   save(change: Persist): void {
     if (this.#disk.lastJob === null) return this.#saveNow(change)
     const batch = this.#queued?.job === this.#disk.lastJob ? this.#queued.batch : this.#queueBatch()
@@ -160,6 +170,7 @@ export class StoreKeeper {
     try {
       this.#log.check()
       if (change === null) return
+      if (this.#disk.keysFailure !== null) throw this.#disk.keysFailure
       store.save(change, this.#votes ?? votes)
     } catch (error) {
       this.#refusal = error

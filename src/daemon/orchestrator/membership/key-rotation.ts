@@ -18,6 +18,7 @@ import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { SAVE_AGAIN_MS } from '../../store/saver.ts'
 import { announcedNotice, verifiedRing } from './announced-ring.ts'
 import { KeyHandout } from './key-handout.ts'
 import { isPresent } from './show.ts'
@@ -108,10 +109,7 @@ export class KeyRotation {
     const lostEpoch = isPlaceholder(ring) ? announcedNotice(this.#node.tables)?.epoch ?? 0 : 0
     const epoch = Math.max(this.#parts.revocations.removedMembers, lostEpoch, aboveEpoch)
     this.#beginRing(replaceKeys(ring, makeGossipKeys(), epoch, this.#clock.wallMs()))
-    const { cluster, identity } = this.#parts
-    const saved = Promise.resolve(identity.savingKeys).then(() => cluster.save())
-    // If the sync fails, the announcement is sent all the same.
-    const announcing: Promise<void> = this.#announcing = saved.catch(() => {}).then(() => {
+    const announcing: Promise<void> = this.#announcing = this.#untilSaved().then(() => {
       if (this.#announcing !== announcing) return
       this.#announcing = null
       this.#replacedAtMs = this.#clock.nowMs()
@@ -219,6 +217,19 @@ export class KeyRotation {
     this.#spread()
   }
 
+  /** The announcement is not sent after a failed sync, so nobody could follow a switch to the new keys. */
+  async #untilSaved(): Promise<void> {
+    const { closing, cluster, identity } = this.#parts
+    while (!closing.aborted) {
+      try {
+        await identity.savingKeys
+        return await cluster.save()
+      } catch {
+        await sleep(this.#clock, SAVE_AGAIN_MS, closing)
+      }
+    }
+  }
+
   async #fetch(line: Line): Promise<void> {
     const answer = await line.call('keys', this.handout.request(line))
     if (!this.#supersede(line, answer)) this.#take(keysIn(answer, line), answer.revocations)
@@ -231,8 +242,8 @@ export class KeyRotation {
     if (closing.aborted || !cluster.isManager || theirs === null) return false
     if (compareNotices(noticeOf(theirs), noticeOf(own)) <= 0) return false
     return this.handout.ifExposed(peer, answer.revocations, () => {
-      this.replace(Math.min(theirs.epoch, own.epoch + EPOCH_STEP_MAX))
       this.handout.takeRevocations(answer.revocations)
+      this.replace(Math.min(theirs.epoch, own.epoch + EPOCH_STEP_MAX))
     })
   }
 
@@ -278,10 +289,7 @@ export class KeyRotation {
   #take({ ring: theirs, secrets }: SharedKeys, revocations?: readonly string[]): void {
     if (this.#parts.closing.aborted) return
     const ring = adopt(this.#identity.ring, theirs)
-    if (ring.current !== this.#identity.ring.current) {
-      this.#keepRing(ring)
-      this.handout.takeRevocations(revocations)
-    }
+    if (ring.current !== this.#identity.ring.current) this.#keepRing(ring, revocations)
     if (secrets === null || this.#identity.authorityKey === null) return
     if (areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
   }
@@ -292,7 +300,8 @@ export class KeyRotation {
     this.#announceRing()
   }
 
-  #keepRing(next: KeyRing): void {
+  /** @param revocations that came with the keys */
+  #keepRing(next: KeyRing, revocations?: readonly string[]): void {
     const before = this.#identity.ring
     const isNewEpoch = next.epoch !== before.epoch
     const ring = isNewEpoch && this.#ageMs < EPOCH_GRACE_MS
@@ -302,8 +311,12 @@ export class KeyRotation {
     if (isUnrelated && this.#ageMs >= EPOCH_GRACE_MS && this.#node.members().some(isPresent)) {
       this.#interim ??= { key: before.current[1]!.octets, untilMs: this.#clock.nowMs() + EPOCH_SWITCH_MS }
     }
-    this.#parts.identity.update({ ring })
-    this.#node.setKeys(this.meshKeys())
+    // With the old keys in effect, the revocations would make a manager replace them once more.
+    this.#parts.identity.update({ ring }, () => {
+      this.#node.setKeys(this.meshKeys())
+      this.handout.takeRevocations(revocations)
+      if (isNewEpoch) this.#node.step({ type: 'flush' })
+    })
   }
 
   /** It waits while this node lacks revocations, because KeyHandout takes the announcement as evidence of them. */

@@ -447,6 +447,10 @@ export class ClusterLife implements ClusterLink {
     }
   }
 
+  syncRowsInJob(): Promise<void> {
+    return this.#keeper.syncInJob()
+  }
+
   get syncLatency(): Latency {
     return this.#keeper.syncLatency
   }
@@ -475,6 +479,7 @@ export class ClusterLife implements ClusterLink {
     this.health.close()
     await this.node.close()
     await this.#keeper.close()
+    this.#host.state.disk.keysFailure = null
     await this.#host.state.disk.run(() => this.#store.closeInBackground())
   }
 

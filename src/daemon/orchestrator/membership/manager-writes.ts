@@ -78,7 +78,7 @@ export class ManagerWrites {
       copy: async (from, what) => {
         if (from !== nodeId)
           await (what === 'keys' ? cluster.trust.keys.fetchFrom(from) : host.copyContents(from, false))
-        await host.state.disk.lastJob
+        await cluster.trust.saved()
       },
       write: writes => node.write(writes),
       isManager: () => cluster.isManager && !node.tables.hasLeft,

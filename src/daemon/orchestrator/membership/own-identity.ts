@@ -1,5 +1,5 @@
 // This node's identity as it changes during a membership, and its copy on disk.
-import { unwritable } from '../../../base/storage-error.ts'
+import { StorageError, unwritable } from '../../../base/storage-error.ts'
 import { checkCanSave, identityDirectory, saveIdentity } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import type { Disk } from '../../store/disk.ts'
@@ -13,9 +13,16 @@ export class OwnIdentity {
   readonly #disk: Disk
   #current: Identity
   #saved: Identity
+  readonly #syncRows: () => Promise<void>
+  /** The last attempt to save keys that were created here, until one succeeds. */
   #savingKeys: Promise<void> | null = null
+  /** The file of those keys. */
+  #keysFile: string | null = null
+  #lastWrite: Promise<void> = Promise.resolve()
 
-  constructor({ clock, config, log, state }: ClusterHost, identity: Identity) {
+  /** @param syncRows see StoreKeeper.syncInJob() */
+  constructor({ clock, config, log, state }: ClusterHost, identity: Identity, syncRows: () => Promise<void>) {
+    this.#syncRows = syncRows
     this.#directory = config.paths.state
     this.#current = this.#saved = identity
     const path = identityDirectory(this.#directory)
@@ -28,13 +35,22 @@ export class OwnIdentity {
     return this.#current
   }
 
-  /** Takes effect even while the disk is full. */
-  update(change: Partial<Identity>): void {
+  /**
+   * Takes effect even while the disk is full.
+   * @param storeRows called when it has. Keys of a new epoch reach the disk after the rows up to then.
+   */
+  update(change: Partial<Identity>, storeRows?: () => void): void {
     this.#current = { ...this.#current, ...change }
+    storeRows?.()
     this.#saver.saveSurely()
   }
 
-  /** Not null while new keys are being saved. No other node may get them meanwhile. */
+  /** Resolves when the updates so far are on disk. @throws while the disk refuses them */
+  saved(): Promise<void> {
+    return this.#lastWrite
+  }
+
+  /** Not null until new keys are on disk, and rejected while the disk refuses them. No other node may get them meanwhile. */
   get savingKeys(): Promise<void> | null {
     return this.#savingKeys
   }
@@ -46,12 +62,8 @@ export class OwnIdentity {
    */
   saveNewKeys(file: 'cluster.json' | 'keyring'): void {
     checkCanSave(this.#directory, file)
-    const written = this.#write().catch((error: Error) =>
-      Promise.reject(unwritable(`${identityDirectory(this.#directory)}/${file}`, error.cause ?? error)))
-    this.#disk.require(written)
-    const saving: Promise<void> = this.#savingKeys = written.catch(() => {}).then(() => {
-      if (this.#savingKeys === saving) this.#savingKeys = null
-    })
+    this.#keysFile = file
+    this.#disk.require(this.#write())
   }
 
   close(): void {
@@ -59,12 +71,30 @@ export class OwnIdentity {
   }
 
   #write(): Promise<void> {
-    return this.#disk.run(async () => {
-      const current = this.#current
-      await saveIdentity(this.#directory, this.#saved, current)
-      this.#saved = current
-      if (this.#hasLeftovers()) await eraseManagerFiles(this.#directory, current)
+    const keysFile = this.#keysFile
+    const written: Promise<void> = this.#lastWrite = this.#disk.run(async () => {
+      try {
+        await this.#save()
+      } catch (error) {
+        if (keysFile === null) throw error
+        const path = `${identityDirectory(this.#directory)}/${keysFile}`
+        throw this.#disk.keysFailure = error instanceof StorageError ? error
+          : unwritable(path, (error as Error).cause ?? error)
+      }
+      this.#disk.keysFailure = null
+      if (this.#savingKeys === written) this.#savingKeys = this.#keysFile = null
+      if (this.#hasLeftovers()) await eraseManagerFiles(this.#directory, this.#saved)
     })
+    if (keysFile !== null) this.#savingKeys = written
+    return written
+  }
+
+  async #save(): Promise<void> {
+    const current = this.#current
+    // Whoever hands out keys must know the removals that they exclude, also after a power failure.
+    if (current.ring.epoch !== this.#saved.ring.epoch) await this.#syncRows()
+    await saveIdentity(this.#directory, this.#saved, current)
+    this.#saved = current
   }
 
   #hasLeftovers(): boolean {

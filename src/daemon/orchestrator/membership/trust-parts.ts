@@ -48,6 +48,8 @@ export interface ClusterAccess {
   checkDisk(): void
   /** Resolves when the tables are on disk as they are now. @throws StorageError */
   save(): Promise<void>
+  /** See StoreKeeper.syncInJob(). */
+  syncRowsInJob(): Promise<void>
   /** Writes this node's row with the role of its current certificate. @param isCopying see RoleState */
   publishRole(isCopying: boolean): void
 }

@@ -62,7 +62,7 @@ export class ClusterTrust {
     this.#host = host
     this.#onRemoved = onRemoved
     this.#cluster = cluster
-    this.#identity = new OwnIdentity(host, identity)
+    this.#identity = new OwnIdentity(host, identity, () => cluster.syncRowsInJob())
     this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId),
       nodeId => cluster.records.roles.get(nodeId)?.retiredAt ?? null, (nodeId, end) =>
         markOf(cluster.node.tables.latest(TABLE_CLUSTER, (end === 'removed' ? removedKey : roleKey)(nodeId)) ?? {})
@@ -79,7 +79,7 @@ export class ClusterTrust {
       handlers.holdResponses(name, () => this.savingKeys)
     }
     // A demoted manager erases its keys on this response.
-    handlers.holdResponses('role', () => host.state.disk.lastJob)
+    handlers.holdResponses('role', () => this.saved())
     const schedule = { everyMs: LOOK_MS, backoff: { firstMs: LOOK_MS, maxMs: LOOK_MS }, signal: parts.closing }
     this.#looks = host.loops.add({ ...schedule, what: 'advance the rotation of keys' }, () => {
       this.#advance()
@@ -99,6 +99,12 @@ export class ClusterTrust {
   /** See OwnIdentity. */
   get savingKeys(): Promise<void> | null {
     return this.#identity.savingKeys
+  }
+
+  /** Resolves when the identity and the other files that were changed so far are on disk. @throws while it is not */
+  async saved(): Promise<void> {
+    await this.#host.state.disk.lastJob
+    await this.#identity.saved()
   }
 
   get counters(): Readonly<Record<string, number>> {

@@ -7,21 +7,17 @@ import { volumeOf } from '../../../cluster/services/placement/volume-homes.ts'
 import { tombstoneKey } from '../../../cluster/services/removals.ts'
 import { ENDED_STATES, taskKey } from '../../../cluster/services/rows.ts'
 import type { Needs } from '../../network/parts.ts'
-import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { timeoutMsOf } from '../../store/replica/state.ts'
+import type { TaskRecord } from '../../store/state.ts'
 import { hasEnded } from '../../store/task-phase.ts'
 
-/** Copies what a new task of a job or with a named volume needs of its row into its record. */
-export function saveClaim(state: NodeState, link: ClusterLink, order: StartOrder, container: string): void {
-  const { service, slot, task } = order
+/** What the record of a new task of a job or with a named volume keeps of its row. */
+export function claimOf(link: ClusterLink, { service, slot, task }: StartOrder): TaskRecord['claim'] {
   const row = link.records.tasks.get(taskKey(link.nodeId, task))
-  const record = state.tasks.get(container)
-  if (row === undefined || record === undefined || !(isJob(service) || volumeOf(service.spec, slot) !== null)) return
+  if (row === undefined || !(isJob(service) || volumeOf(service.spec, slot) !== null)) return undefined
   const { attempt, generation, side, template, term } = row
-  state.tasks.update(record, {
-    claim: { generation, side, template, term, ...isJob(service) && { attempt, isJob: true } },
-  })
+  return { generation, side, template, term, ...isJob(service) && { attempt, isJob: true } }
 }
 
 export class Adoption {

@@ -32,7 +32,7 @@ import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { hasEnded } from '../../store/task-phase.ts'
-import { Adoption, saveClaim } from './adoption.ts'
+import { Adoption, claimOf } from './adoption.ts'
 import {
   type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, patienceMs, untilReady,
 } from './readiness.ts'
@@ -225,11 +225,13 @@ export class ServiceAgent {
       const spec = { ...taskSpecOf(order, contents), pullsFor: deploymentOf(order, link) }
       const task = await tasks.withFiles(spec, async ready => {
         if (order.isStandby) await this.#standBy(ready, order.task)
-        return this.#run(ready, order.task)
+        const claim = claimOf(link, order)
+        // Other nodes learn of the claim only when it is on disk, and would start the slot too.
+        if (claim !== undefined) await link.save()
+        return this.#run({ ...ready, claim }, order.task)
       })
       // It was taken back in its last moment before it began.
       if (!this.#ended.aborted && !this.#machine!.isLive(order.task)) return void this.#parts.remove(task.id)
-      saveClaim(this.#parts.state, link, order, task.id)
       this.#local.set(order.task, task.id)
       this.#watch(order.task, task.id)
       const awaited = awaitedOf(order.service.spec, order.listens)

@@ -102,6 +102,7 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   isIsolated?: boolean | undefined
   labels: Record<string, string>
   service?: TaskView['service'] | undefined
+  claim?: TaskRecord['claim']
   /** As the user gave it; absent: `image`. */
   imageName?: string | undefined
   /** The tag is pulled even if the node has it, once for each deployment of this service. */

@@ -92,6 +92,8 @@ export interface ClusterLink {
   checkManager(what: string): void
   /** For work that precedes a change(), such as a pull. @throws StorageError when rows that are written now would not outlive a restart */
   checkDisk(): void
+  /** Resolves when the tables are on disk as they are now. @throws StorageError */
+  save(): Promise<void>
   /** A consistent copy of cluster.db. */
   snapshot(): Uint8Array
 }
