@@ -143,6 +143,7 @@ export class AddressClient {
     if (network.scope === 'local' || one.lease !== undefined) return one
     if (link === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
     if (one.permitted) requireFeature(link.records, 'permittedAddresses', `a permitted address on network "${network.name}"`)
+    link.checkDisk() // the request is sent only when it is saved
     const newKey = (): string => leaseKey(network.id, { kind: 'ask', node: link.nodeId, request: makeObjectId() })
     const ask = (key: string, wanted: string | null): Promise<Answer> => {
       keys.push(key)

@@ -96,6 +96,7 @@ class Node {
     const link = {
       nodeId, records: { ...world.records, leaseBook: new LeaseBook(world.records.facts, world.records) },
       isManager: role === 'manager',
+      checkDisk() {},
       replica: this.replica,
       write: (writes: readonly Write[]) => world.write(nodeId, writes),
     } as unknown as ClusterLink
