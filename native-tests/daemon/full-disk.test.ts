@@ -94,6 +94,19 @@ lab.test('removing a task whose output has filled the disk frees the space', asy
   await lab.sh(NODE, `rm ${STATE}/fill`)
 })
 
+lab.test('a removal on a full disk is saved, and succeeds', async t => {
+  await tapmesh('service', 'create', '-d', '--name', 'unwanted', '--replicas', '0', '--', 'sleep', '1000')
+  await tapmesh('network', 'create', 'unwanted')
+  for (const kind of ['service', 'network']) {
+    await lab.sh(NODE, `cat /dev/zero >>${STATE}/fill 2>/dev/null || true`)
+    await tapmesh(kind, 'rm', 'unwanted')
+  }
+  await lab.daemon(NODE, 'kill')
+  await lab.sh(NODE, `rm ${STATE}/fill`)
+  await lab.daemon(NODE, 'start')
+  t.notMatch(await tapmesh('service', 'ls') + await tapmesh('network', 'ls'), /unwanted/)
+})
+
 lab.test('a task that writes to a full disk neither waits nor ends, and its log reports the loss', async t => {
   await lab.runTask(NODE, 'flood', 'mynet', 'sh', '-c', `wait_for() { until test -e $1; do sleep 0.05; done; }
     wait_for /run/full; seq 200000; touch /run/flooded; wait_for /run/room; echo again; exec sleep 1000`)

@@ -1,7 +1,7 @@
 // Atomic, durable changes of files, for a running daemon: the syncs run on the thread pool, so a slow disk does not stop
 // DNS or gossip. Changes of one path must not overlap.
 import { closeSync, fdatasync, fsync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { type FileContent, removeQuietly } from './atomic-files.ts'
 import { isThere } from './storage-error.ts'
 
@@ -10,15 +10,34 @@ const DIRECTORY_MODE = 0o700
 /** `data` omits the metadata that is not needed to read the file. */
 type SyncScope = 'all' | 'data'
 
-export function syncDescriptor(fd: number, scope: SyncScope): Promise<void> {
+/** Called when a sync starts. It returns what to call when that sync has ended. */
+type SyncWatcher = (path: string) => () => void
+
+const watchers = new Set<Readonly<{ directory: string; onStart: SyncWatcher }>>()
+
+/** Reports the syncs of a directory and of everything in it. @returns ends that */
+export function watchSyncs(directory: string, onStart: SyncWatcher): () => void {
+  const watcher = { directory: join(directory, '/'), onStart }
+  watchers.add(watcher)
+  return () => void watchers.delete(watcher)
+}
+
+/** @param path of the file, for the watchers */
+export function syncDescriptor(fd: number, scope: SyncScope, path: string): Promise<void> {
   const sync = scope === 'all' ? fsync : fdatasync
-  return new Promise((resolve, reject) => sync(fd, error => error === null ? resolve() : reject(error)))
+  const ends = [...watchers].filter(({ directory }) => join(path, '/').startsWith(directory))
+    .map(({ onStart }) => onStart(path))
+  return new Promise((resolve, reject) => sync(fd, error => {
+    for (const end of ends) end()
+    if (error === null) resolve()
+    else reject(error)
+  }))
 }
 
 /** Syncs a file, or the names in a directory. It releases the POSIX locks that this process has on the file. */
 export async function syncPath(path: string, scope: SyncScope = 'all'): Promise<void> {
   const fd = openSync(path, 'r')
-  await syncDescriptor(fd, scope).finally(() => closeSync(fd))
+  await syncDescriptor(fd, scope, path).finally(() => closeSync(fd))
 }
 
 /** Creates or replaces a file. */

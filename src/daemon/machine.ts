@@ -51,7 +51,7 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   const addressWatch = watchAddresses()
   await components.start({ stop: () => addressWatch.close() })
   const file = new StateFile({ directory: config.paths.state, clock, log })
-  await components.start({ stop: () => file.stop() })
+  await components.start({ stop: () => file.stopInBackground() })
   const state = new NodeState(file.loaded, file, file.unsaved, file.disk)
   const hasState = isThere(config.paths.state)
   if (hasState) await components.start(lockState(config.paths.state))

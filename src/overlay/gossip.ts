@@ -32,6 +32,9 @@ import { Tables } from '../cluster/tables/tables.ts'
 import { reusedGcm } from '../kernel/aes-gcm.ts'
 import { HeldMessages } from './held-messages.ts'
 
+export const DISK_FAULTS = ['hung', 'failing'] as const
+export type DiskFault = typeof DISK_FAULTS[number]
+
 /** What SWIM knows of another member. */
 export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'heardMs' | 'roundTripMs'> & Readonly<{
   /** Node id, from its metadata; null for a foreign member. */
@@ -43,6 +46,8 @@ export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'hear
   localHost?: string | undefined
   /** The second address of a dual-stack member. */
   host6?: string | undefined
+  /** See ClusterNode.setDiskFault(). */
+  diskFault?: DiskFault | undefined
   /** Of its last authenticated datagram. */
   source?: MeshAddress | undefined
 }>
@@ -121,6 +126,7 @@ export class ClusterNode {
   #joinFailure = NO_RESPONSE
   #epoch: number
   #host6: string | undefined
+  #diskFault: DiskFault | undefined
   #nameHolder: MeshAddress | null = null
   #isClosed = false
 
@@ -196,9 +202,14 @@ export class ClusterNode {
       throw listenError(error as NodeJS.ErrnoException, { ...this.transport.address, host: host! })
     } finally {
       this.#host6 = this.transport.host6
-      const meta = this.#meta(this.mesh.paths.own.advertised, this.mesh.paths.own.local)
-      if (!sameOctets(meta, this.mesh.swim.self.meta)) this.#driver.handle({ type: 'meta', meta })
+      this.#announceMeta()
     }
+  }
+
+  /** Announces that this node cannot publish its rows, or that it can again. The announcement needs no disk. */
+  setDiskFault(fault: DiskFault | undefined): void {
+    this.#diskFault = fault
+    this.#announceMeta()
   }
 
   /** Whether its gossip is received there. */
@@ -298,9 +309,9 @@ export class ClusterNode {
   members(): GossipMember[] {
     return this.mesh.swim.members().filter(({ name }) => name !== this.#parts.name).map(member => {
       const { address, heardMs, name, roundTripMs, state } = member
-      const { epoch = 0, id = null, ip6, local } = decodeMeta(member.meta) ?? {}
+      const { disk, epoch = 0, id = null, ip6, local } = decodeMeta(member.meta) ?? {}
       return { name, id, epoch, address, state, heardMs, roundTripMs, reason: this.#reasons.get(name) ?? '',
-        localHost: local, host6: ip6, source: this.mesh.sourceOf(name) }
+        localHost: local, host6: ip6, diskFault: disk, source: this.mesh.sourceOf(name) }
     })
   }
 
@@ -330,7 +341,12 @@ export class ClusterNode {
 
   #meta(advertised: string, local: string): Uint8Array {
     return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local,
-      ip6: this.#host6 })
+      ip6: this.#host6, disk: this.#diskFault })
+  }
+
+  #announceMeta(): void {
+    const meta = this.#meta(this.mesh.paths.own.advertised, this.mesh.paths.own.local)
+    if (!sameOctets(meta, this.mesh.swim.self.meta)) this.#driver.handle({ type: 'meta', meta })
   }
 
   #heard(news: MeshNews): void {
@@ -461,7 +477,7 @@ function tablePeers(mesh: Mesh, self: string): Peer[] {
     if (meta === null || member.name === self) return []
     const state = member.state === 'left' ? 'left' : member.state === 'dead' ? 'failed' : 'alive'
     return [{ name: member.name, node: meta.id, epoch: meta.epoch, state, isLegacy: meta.large !== true,
-      keepsRows: meta.keeps === true }]
+      keepsRows: meta.keeps === true, isSuspended: meta.disk !== undefined }]
   })
 }
 
@@ -478,7 +494,8 @@ function memberId(mesh: Mesh, name: string | null): string | null {
 const META_OCTETS_MAX = 512
 
 const shape = z.object({
-  tapmesh: z.literal(1),
+  /** 2 with `disk`. Releases below feature level 9 then take the member for a foreign one, and so its node for down. */
+  tapmesh: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-z]{25}$/),
   /** Unix seconds of its start, higher than those of any start before. */
   epoch: z.int().min(1).max(0xffff_ffff),
@@ -490,12 +507,14 @@ const shape = z.object({
   local: z.ipv4().optional(),
   /** The second address of a dual-stack node. */
   ip6: ipv6.optional(),
+  disk: z.enum(DISK_FAULTS).optional(),
 })
 
 type NodeMeta = Omit<z.output<typeof shape>, 'tapmesh'>
 
-function encodeMeta({ id, epoch, ip6, local }: NodeMeta): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true, local, ip6 }))
+function encodeMeta({ disk, id, epoch, ip6, local }: NodeMeta): Uint8Array {
+  const tapmesh = disk === undefined ? 1 : 2
+  return new TextEncoder().encode(JSON.stringify({ tapmesh, id, epoch, large: true, keeps: true, local, ip6, disk }))
 }
 
 /** Metadata is replaced, never changed, so each is parsed once. */

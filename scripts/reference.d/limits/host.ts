@@ -2,7 +2,7 @@
 import { UNKNOWN_GRACE_MS } from '../../../src/daemon/runtime/tasks/remnants.ts'
 import { parsePrefix } from '../../../src/base/ip.ts'
 import { name } from '../../../src/base/schemas.ts'
-import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
+import { RESTART_EXTRA_MS, STOP_MS_MAX, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/http/listener.ts'
 import { START_PROCESSOR_MS_MAX, START_SILENCE_MS } from '../../../src/api/server/service-life.ts'
 import { DELAY_FACTOR, HALF_LIFE_MS, STARTUP_FACTOR, WATCHDOG_MS_MAX } from '../../../src/api/server/watchdog-timeout.ts'
@@ -17,6 +17,8 @@ import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
 import { EGRESS_MTU_MAX, MTU_MIN_OCTETS } from '../../../src/daemon/network/endpoints/mtu.ts'
 import { BACKUP_BYTES_MAX } from '../../../src/daemon/orchestrator/backup/unpack.ts'
 import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
+import { DISK_LIMIT_SECONDS } from '../../../src/daemon/store/disk-watch.ts'
+import { RESERVE_BYTES, RESERVE_PART_BYTES } from '../../../src/daemon/store/reserve.ts'
 import { ROOM_MIN_OCTETS } from '../../../src/daemon/store/store-keeper.ts'
 import { TASKS_MAX } from '../../../src/daemon/runtime/tasks/plan.ts'
 import { CHECKED_MAX } from '../../../src/daemon/diagnostics/firewall/needs.ts'
@@ -57,12 +59,17 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Local state', bytes(STATE_OCTETS_MAX), 'New tasks and networks are refused.'],
   ['Backup, uncompressed', bytes(BACKUP_BYTES_MAX), '`restore` refuses it.'],
   ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
-    'Error. On a full disk, forwarding, running tasks and removals continue; a removal that cannot be saved yet takes '
-    + 'effect, but reports an error.'],
+    'Error. On a full disk, forwarding, running tasks and removals continue.'],
+  ['Space that a manager reserves for removals on a full disk, in the file `reserve`',
+    `${bytes(RESERVE_BYTES)}, spent in parts of ${bytes(RESERVE_PART_BYTES)}`,
+    'A removal takes effect on that node, but reports that it is not saved.'],
+  ['One disk sync, or failures to save the cluster state',
+    `${duration(1000 * DISK_LIMIT_SECONDS)}, times \`timers.failureDetectionMultiplier\``,
+    'The node [counts as down](../explanation/guarantees.md#a-disk-that-stops-working) until its disk works.'],
   ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],
   ['Time for the daemon to stop',
     `${duration(STOP_TIMEOUT_MS)}; ${duration(STOP_TIMEOUT_MS + RESTART_EXTRA_MS)} for a planned restart`,
-    'It exits with code 1.'],
+    `It exits with code 1. Each disk sync restarts that time, up to ${duration(STOP_MS_MAX)} in all.`],
   ['Handover after an internal error', `${duration(STOP_TIMEOUT_MS)}, at most \`timers.restartSeconds\``,
     'The daemon exits without cleanup.'],
   ['Unresponsive daemon under systemd',

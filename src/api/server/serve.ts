@@ -5,6 +5,7 @@ import { flushCompileCache } from 'node:module'
 import { basename, dirname } from 'node:path'
 import { replaceUnsynced } from '../../base/atomic-files.ts'
 import { systemClock } from '../../base/clock.ts'
+import { watchSyncs } from '../../base/durable-files.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { componentLog, makeLog, type Log } from '../../base/log.ts'
 import { errnoName, storageText } from '../../base/storage-error.ts'
@@ -26,8 +27,10 @@ import { makeHandlers } from './routes.ts'
 import { startServer } from './server.ts'
 import { ServiceLife } from './service-life.ts'
 
-/** Longest time from the signal to stop until the end of the process. */
+/** Longest time from the signal to stop, or from the last disk sync, until the end of the process. */
 export const STOP_TIMEOUT_MS = 10_000
+/** Less than TimeoutStopSec of the systemd unit. */
+export const STOP_MS_MAX = 43_000
 /** Added for a planned restart, which also announces itself and starts the standby. */
 export const RESTART_EXTRA_MS = 25_000
 
@@ -97,10 +100,16 @@ export async function serve(
   const config = loadConfig(configPath)
   const log = await makeLog(config.log, config.node.name)
   life.warn = (facts, message) => log.warn(facts, message)
-  const leaveLate = (signal?: unknown) => setTimeout(() => {
-    log.fatal({ stopTimeoutMs }, 'shutdown timed out, exiting')
-    process.exit(1)
-  }, stopTimeoutMs + (signal === 'SIGUSR2' ? RESTART_EXTRA_MS : 0)).unref()
+  const leaveLate = (signal?: unknown): void => {
+    const exitIn = (ms: number) => setTimeout(() => {
+      log.fatal({ stopTimeoutMs }, 'shutdown timed out, exiting')
+      process.exit(1)
+    }, ms).unref()
+    const timer = exitIn(stopTimeoutMs + (signal === 'SIGUSR2' ? RESTART_EXTRA_MS : 0))
+    // Closing the two databases takes four syncs in turn, so a disk that is only slow gets more time.
+    watchSyncs(config.paths.state, () => () => timer.refresh())
+    exitIn(STOP_MS_MAX)
+  }
   const end = watchForEnd(log)
   // Once the restart time has passed, the remaining steps would be those of a plain stop.
   end.reached.then(leaveLate, () => limitHandover(Math.min(stopTimeoutMs, config.timers.restartSeconds * 1000), log))

@@ -27,6 +27,8 @@ export type NodeFact = Readonly<{
   joinedAt?: string
   /** The address that it advertises. */
   address?: string | undefined
+  /** Only of this node: its disk has failed. It keeps its tasks, but takes on no work. To the others it is not alive. */
+  isSuspended?: true
   /** How well this node hears it; without it `isAlive` is all that is known. */
   contact?: Contact
 }>
@@ -78,8 +80,11 @@ export class ClusterFacts {
   readonly liveTasksOf = this.tasks.index(({ isHidden, service, state }) =>
     isHidden || ENDED_STATES.includes(state) ? null : service)
   readonly serviceIndex = new ServiceIndex()
-  readonly #nodesBy = this.nodes.index(node =>
-    node.isRestarting === true ? 'restarting' : node.isAlive ? node.role : 'away')
+  readonly #nodesBy = this.nodes.index(node => {
+    if (node.isRestarting === true) return 'restarting'
+    if (node.isSuspended === true) return 'suspended'
+    return node.isAlive ? node.role : 'away'
+  })
 
   constructor({ leases, networks }: Pick<ClusterFacts, 'leases' | 'networks'>) {
     this.leases = leases
@@ -113,8 +118,8 @@ export class ClusterFacts {
 }
 
 /** Whether its daemon can take on work. */
-export function isRunning({ isAlive, isRestarting }: NodeFact): boolean {
-  return isAlive && isRestarting !== true
+export function isRunning({ isAlive, isRestarting, isSuspended }: NodeFact): boolean {
+  return isAlive && isRestarting !== true && isSuspended !== true
 }
 
 /** Whether a change of a node can move work that is shared among the managers that are here. */

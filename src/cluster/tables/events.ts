@@ -22,6 +22,8 @@ export type Peer = Readonly<{
   isLegacy?: boolean
   /** See TablesOptions. */
   keepsRows?: boolean
+  /** Its disk has failed, so it sends no rows. */
+  isSuspended?: boolean
 }>
 
 /** `value` null deletes; deleting what is not there does nothing. */

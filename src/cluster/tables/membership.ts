@@ -152,7 +152,8 @@ export class Membership {
       if (!isLeft && mayKeepRows(owner) && nowMs < owner.graceUntilMs) {
         if (!owner.lacksRows) owner.graceUntilMs = 0
         else {
-          if (owner.isAlive) asked.push(owner.peer!.name)
+          if (owner.peer?.isSuspended === true) owner.graceUntilMs = this.#parts.deadlineIn(KEPT_GRACE_MS)
+          else if (owner.isAlive) asked.push(owner.peer!.name)
           timers.soon('upkeep', nowMs + GRACE_LOOK_MS)
         }
       }
@@ -172,6 +173,7 @@ export class Membership {
   #set(peer: Peer, before: Peer | undefined): void {
     const isSame = before !== undefined && before.node === peer.node
       && before.epoch === peer.epoch && before.state === peer.state && before.isLegacy === peer.isLegacy
+      && before.isSuspended === peer.isSuspended
     if (isSame) return
     this.#peers.set(peer.name, peer)
     if (before !== undefined && before.node !== peer.node) this.#release(before)

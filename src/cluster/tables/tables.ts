@@ -323,7 +323,19 @@ export class Tables {
     this.#parts.watermarks.start()
   }
 
+  /** A peer whose disk has failed cannot ask for the rows that it lacks, so each node sends it its own. */
+  #supplySuspended(peers: readonly Peer[]): void {
+    const { node, nowMs, replica } = this.#parts
+    const needsRows = ({ isSuspended, state }: Peer): boolean => isSuspended === true && state === 'alive'
+    for (const { name } of peers.filter(needsRows)) {
+      if (this.#peers.some(before => before.name === name && needsRows(before))) continue
+      const rows = [...replica.tables()].flatMap(({ tree }) => Array.from(tree.entries(), ({ row }) => row))
+      this.#bulk.start(nowMs, name, rows.filter(({ stamp }) => stamp.node === node))
+    }
+  }
+
   #setPeers(peers: readonly Peer[]): void {
+    this.#supplySuspended(peers)
     this.#peers = peers
     this.#hadLargeRows = this.hasLargeRows
     const excluded = peers.filter(peer => peer.state === 'alive' && this.#membership.isExcluded(peer))

@@ -169,7 +169,7 @@ export class Database {
     }
     this.#isFileUnsynced = true
     try {
-      await syncDescriptor(this.#rewriteLost(), 'data')
+      await syncDescriptor(this.#rewriteLost(), 'data', this.path)
     } catch (error) {
       this.#lostPages ??= { log, frames }
       throw error

@@ -101,10 +101,14 @@ export class StateFile implements StateWriter {
 
   /** Call it when the disk has no jobs. */
   stop(): void {
-    this.#log.close()
-    if (this.#isMarked && this.#pending.size > 0) this.#saver.saveSurely()
-    this.#saver.close()
+    this.#saveLast()
     this.#database?.close()
+  }
+
+  /** As stop(), with the syncs on the thread pool. */
+  async stopInBackground(): Promise<void> {
+    this.#saveLast()
+    await this.#database?.closeInBackground()
   }
 
   commit(kind: RowKind, key: string, value: unknown): void {
@@ -147,6 +151,12 @@ export class StateFile implements StateWriter {
     if (names === '') return
     const kinds = this.loaded.networks.some(isNewer) ? 'networks or tasks' : 'tasks'
     throw new ConflictError(`an older release cannot adopt these ${kinds}: ${names}; start the daemon, and remove them`)
+  }
+
+  #saveLast(): void {
+    this.#log.close()
+    if (this.#isMarked && this.#pending.size > 0) this.#saver.saveSurely()
+    this.#saver.close()
   }
 
   #readRows(): Row[] {

@@ -1,12 +1,12 @@
 // Writes the rows of the cluster's tables to disk. The tables keep working while the disk fails: the rows then wait
 // here, each only once, and other members have them too.
-import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ConflictError } from '../../base/errors.ts'
 import type { Latency } from '../../base/latency.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import type { Persist, StoredRow } from '../../cluster/tables/events.ts'
 import type { Disk } from './disk.ts'
+import { freeBytes, RESERVE_PART_BYTES, spendReserve } from './reserve.ts'
 import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
 import { WalSync } from './wal-sync.ts'
@@ -137,9 +137,14 @@ export class StoreKeeper {
   /** @throws StorageError if a row written now would not reach the disk */
   check(): void {
     if (this.#saver.isWaiting) this.#saver.save()
-    const { bfree, blocks, bsize } = statfsSync(dirname(this.#path))
-    if (blocks === 0 || bfree * bsize >= ROOM_MIN_OCTETS) return // some file systems report no size
-    throw unwritable(this.#path, undefined, 'ENOSPC')
+    if (freeBytes(dirname(this.#path)) < ROOM_MIN_OCTETS) throw unwritable(this.#path, undefined, 'ENOSPC')
+  }
+
+  /** On a full disk, frees enough of the reserve for the rows that wait, and for a removal. */
+  makeRoom(): void {
+    const directory = dirname(this.#path)
+    const isFull = (): boolean => freeBytes(directory) < RESERVE_PART_BYTES / 2
+    while (isFull() && spendReserve(directory)) this.retry()
   }
 
   /** Afterwards the store is not in use. */

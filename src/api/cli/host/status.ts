@@ -41,6 +41,8 @@ function factsText(status: StatusView, nowMs: number, columns: number): string {
     ['Cluster', clusterText(cluster)],
     ...partitionRows(cluster),
     ...cluster?.waitsFor === undefined ? [] : [['State', `${cluster.state}: ${cluster.waitsFor}`] as [string, string]],
+    ...cluster?.diskProblem === undefined ? []
+      : [['Disk', `this node forwards, but counts as down: ${cluster.diskProblem}`] as [string, string]],
     ...(cluster?.addressFaults ?? []).map((fault): [string, string] => ['Addresses', fault]),
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),

@@ -5,6 +5,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   daemon: '守护进程未运行',
   status: '守护进程报告了问题',
   requirements: '主机缺少所需的程序或内核模块',
+  disks: '有节点的磁盘无响应或拒绝写入',
   nodes: '有节点离线或无法访问',
   majority: '管理节点未达多数或未参与表决',
   gossip: '节点之间的 gossip 通信异常',

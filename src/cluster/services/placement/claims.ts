@@ -110,6 +110,9 @@ export const SLOT_TAKEN = 'another task has its slot'
 /** The error of a task that its host stopped. */
 export const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
 
+/** How the error of a task begins that did not start because of its node's disk. That is no failure of the task. */
+export const NOT_SAVED = 'not started, because the node cannot save its state'
+
 /** The error of a task whose process disappeared, usually in a reboot. */
 export const LOST = 'task was lost while the daemon was not running'
 

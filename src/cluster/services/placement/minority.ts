@@ -3,7 +3,7 @@ import { supports } from '../../features/level.ts'
 import type { NodeFact, PartitionRule, TaskFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
 import { isCurrent } from '../templates.ts'
-import { compareAge, INTERRUPTED, lastOf, LOST } from './claims.ts'
+import { compareAge, INTERRUPTED, lastOf, LOST, NOT_SAVED } from './claims.ts'
 import { removalWarning, type VolumesOn } from './node-removal.ts'
 import type { SlotPlan } from './slot-plans.ts'
 import { hasBegun } from './volume-homes.ts'
@@ -43,7 +43,8 @@ export function keeperOf({ ended, holder, lost, service, slot }: SlotPlan): stri
 
 /** Its node has stopped it on purpose, or had started to. */
 function isGivenUp({ desired, error, state }: TaskFact): boolean {
-  return state === 'shutdown' ? error !== INTERRUPTED : desired === 'shutdown' && error === LOST
+  if (state === 'shutdown') return error !== INTERRUPTED && !error.startsWith(NOT_SAVED)
+  return desired === 'shutdown' && error === LOST
 }
 
 function hasTakenOver(task: TaskFact, last: TaskFact): boolean {

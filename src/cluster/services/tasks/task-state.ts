@@ -5,7 +5,7 @@
 //
 // A task may skip states, and never goes back.
 import type { LocalEvent, Now, RestoredTask } from '../orders.ts'
-import { INTERRUPTED, LOST } from '../placement/claims.ts'
+import { INTERRUPTED, LOST, NOT_SAVED } from '../placement/claims.ts'
 import { ENDED_STATES, type ServiceTaskRow, type ServiceTaskState } from '../rows.ts'
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS, isImmediate, type StopTime } from './drains.ts'
 
@@ -140,6 +140,7 @@ function follow(state: TaskState, event: LocalEvent, now: Now): TaskState {
       return dismiss(state, event, event.error, now)
     case 'refused':
       if (isLeaving(state)) return end(state, 'shutdown', '', now)
+      if (event.error.startsWith(NOT_SAVED)) return end(state, 'shutdown', event.error, now, 'shutdown')
       return end(state, event.isForGood ? 'rejected' : 'failed', event.error, now)
     case 'ended':
       return exit(amend(state, { exitCode: event.exitCode, container: state.report.container ?? state.process }), event,

@@ -7,6 +7,7 @@ import { certificate } from './checks/certificate.ts'
 import { changes } from './checks/changes.ts'
 import { clocks } from './checks/clocks.ts'
 import { config } from './checks/config.ts'
+import { disks } from './checks/disks.ts'
 import { dockerSocket } from './checks/docker-socket.ts'
 import { firewall } from './checks/firewall.ts'
 import { floating } from './checks/floating.ts'
@@ -38,7 +39,7 @@ import { volumes } from './checks/volumes.ts'
 import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
-  requirements, status, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
+  requirements, status, disks, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
   clocks, tables, generation, background, buffers, flows, hostLimits,
   services, tasks, volumes, changes, names, config, certificate, versions, leftovers,

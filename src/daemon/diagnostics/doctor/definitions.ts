@@ -33,6 +33,9 @@ export const DOCTOR_CHECKS = [
     description: 'Reports a missing underlay address, encryption key errors, unsaved state, broken egress and removal '
       + 'from the cluster; warns about injected faults, skipped state records, an unavailable metrics address and an '
       + 'unacknowledged leave.' },
+  { id: 'disks', severity: 'error', scope: 'cluster', title: 'the disks of all nodes work',
+    description: 'Reports each node that counts as down because a sync in its state directory hangs, or because it '
+      + 'keeps failing to save the cluster state.' },
   { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
     description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon, '
       + 'outdated keys, an expired certificate, a wrong clock and a blocked gossip port; reports that this node '

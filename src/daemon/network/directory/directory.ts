@@ -51,7 +51,7 @@ export class Directory {
   readonly #staleTasks = new Set<string>()
   readonly #staleServices = new Set<string>()
   readonly #awaited: AwaitedTasks
-  /** IDs of the nodes that new flows avoid: those that are silent, or behind a closed tunnel. */
+  /** IDs of the nodes that new flows avoid: those that are silent, suspended, or behind a closed tunnel. */
   #doubtful = new Set<string>()
   /** IDs of the nodes whose silence a restart explains. It lasts until the next daemon's first keepalive. */
   #excused = new Set<string>()
@@ -141,7 +141,7 @@ export class Directory {
   }
 
   /** A restarting node sends no keepalives either, but its standby forwards. Nothing excuses a closed tunnel. */
-  #updateDoubts({ closedTunnels, doubtful, facts }: ClusterRecords): void {
+  #updateDoubts({ closedTunnels, doubtful, facts, suspended }: ClusterRecords): void {
     const before = this.#doubtful
     const nodes = doubtful.size === 0 ? [] : [...facts.nodes.values()].filter(({ name }) => doubtful.has(name))
     this.#excused = new Set(nodes.filter(node => node.isRestarting === true || this.#excused.has(node.id)).map(({ id }) => id))
@@ -149,6 +149,8 @@ export class Directory {
     if (closedTunnels.size > 0) {
       for (const { id, name } of facts.nodes.values()) if (closedTunnels.has(name)) after.add(id)
     }
+    // Such a node cannot report that a task has ended, but it knows that of its own.
+    for (const id of suspended.keys()) if (id !== this.#state.link?.nodeId) after.add(id)
     this.#doubtful = after
     this.#areDoubtsStale = false
     if (isDeepStrictEqual(after, before)) return

@@ -23,6 +23,7 @@ import type { ClusterVolumeView } from '../../runtime/volumes/views.ts'
 import { volumesInUse } from '../../../cluster/services/volumes-in-use.ts'
 import type { Seeds } from '../../../overlay/gossip.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import { removeReserve } from '../../store/reserve.ts'
 import { timeoutMsOf } from '../../store/replica/state.ts'
 import type { LastCluster } from '../../store/state.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
@@ -304,7 +305,7 @@ export class Cluster {
   nodes(): NodeView[] {
     const life = this.#needed()
     const { epoch } = life.node
-    return nodeViews({ records: life.records, nodeId: life.nodeId, epoch,
+    return nodeViews({ records: life.records, nodeId: life.nodeId, epoch, diskFault: life.diskProblem?.fault,
       members: life.health.members(), restarts: life.node.tables.restarts(this.#host.clock.nowMs()) })
   }
 
@@ -637,4 +638,5 @@ function removeStore(stateDirectory: string): void {
     rmSync(`${stateDirectory}/cluster.db${ending}`, { force: true })
   }
   removeVoterFile(stateDirectory)
+  removeReserve(stateDirectory)
 }

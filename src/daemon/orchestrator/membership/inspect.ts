@@ -28,7 +28,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { onPartition = 'continue', pool } = life.records.settings.get(KEY_SETTINGS) ?? {}
   const namesOf = (ids: readonly string[]): string[] => ids.map(id => life.records.nodes.get(id)?.name ?? id).sort()
   const voters = life.agreement.voters.map(({ node }) => node)
-  const votersDown = voters.filter(id => id !== nodeId && life.records.nodes.get(id)?.hidden !== false)
+  const votersDown = voters.filter(id => id !== nodeId && !life.records.isWorking(id))
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
@@ -46,6 +46,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     ...votersDown.length > 0 && { votersDown: namesOf(votersDown) },
     state,
     ...waitsFor !== undefined && { waitsFor },
+    ...life.diskProblem !== null && { diskProblem: life.diskProblem.reason },
     ...nameHolder !== null && { nameHolder: formatMeshAddress(nameHolder) },
     latency: { agreementMs: agreed.medianMs, diskMs: synced.medianMs },
     certificate: {

@@ -10,6 +10,7 @@ import { withLoops } from '../../../base/loop.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { makeCluster, makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
+import { EPOCH_SWITCH_MS } from '../../../cluster/identity/keyring.ts'
 import { signRow } from '../../../cluster/identity/signature.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
@@ -19,6 +20,7 @@ import { SHARED_TABLES } from '../../store/records/kinds.ts'
 import { encodeRow, nodeKey, type NodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
 import { NO_UNDERLAY } from '../../../overlay/workers/underlay.ts'
 import { Disk } from '../../store/disk.ts'
+import { SAVE_AGAIN_MS } from '../../store/saver.ts'
 import type { ClusterHost } from './host.ts'
 import { clusterView } from './inspect.ts'
 import { ClusterLife } from './life.ts'
@@ -31,7 +33,7 @@ async function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): Promi
   await createIdentity(state, manager)
   const log = pino({ level: 'silent' })
   const parts = { state: { pathMtu: null, disk: new Disk(), unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
-    config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: {} } }
+    config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: { failureDetectionMultiplier: 1 } } }
   const host = { ...parts, ...withLoops({ log, clock }), followers: () => [], notify() {} } as unknown as ClusterHost
   const life = new ClusterLife(host, manager, () => {})
   t.teardown(async () => {
@@ -120,4 +122,27 @@ test('change() checks the role and the disk for a plan that writes, but not the 
   await life.change(() => ({ writes: [] }))
   await t.throwsAsync(life.change(plan, { what: 'test', isRemoval: true }), { message: /only managers can test;/ })
   await t.throwsAsync(life.changeKeys(() => t.fail(), { what: 'test' }), { message: /only managers can test;/ })
+})
+
+test('a manager switches to replaced keys only once their announcement is on disk', async t => {
+  const clock = new FakeClock(NOW_MS)
+  const life = await lifeOf(t, clock)
+  const { keys } = life.trust
+  const before = keys.meshKeys().primary
+  const save = life.save.bind(life)
+  life.save = () => Promise.reject(new Error('EIO'))
+  const pass = async (ms: number): Promise<void> => {
+    await life.trust.saved()
+    await new Promise(setImmediate)
+    clock.advance(ms)
+  }
+  keys.replace()
+  for (let n = 0; n < 3; n += 1) await pass(EPOCH_SWITCH_MS)
+  t.deepEqual(keys.meshKeys().primary, before)
+  const saved = Promise.withResolvers<void>()
+  life.save = () => save().then(saved.resolve)
+  await pass(SAVE_AGAIN_MS)
+  await saved.promise
+  await pass(EPOCH_SWITCH_MS)
+  t.notDeepEqual(keys.meshKeys().primary, before)
 })

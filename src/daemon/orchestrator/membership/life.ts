@@ -35,6 +35,8 @@ import { ClusterRecords, recordOf } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, type NodeRow, TABLE_CLUSTER, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
+import { DISK_LIMIT_SECONDS, type DiskProblem, DiskWatch } from '../../store/disk-watch.ts'
+import { fillReserve } from '../../store/reserve.ts'
 import { History } from '../../store/replica/history.ts'
 import { Replica } from '../../store/replica/replica.ts'
 import { WAITS_FOR } from '../../store/replica/state.ts'
@@ -78,6 +80,7 @@ export class ClusterLife implements ClusterLink {
   readonly #host: ClusterHost
   readonly #store: Store
   readonly #keeper: StoreKeeper
+  readonly #diskWatch: DiskWatch
   readonly #followers: Followers
   readonly #ending = new AbortController()
   readonly #writes: ManagerWrites
@@ -105,6 +108,10 @@ export class ClusterLife implements ClusterLink {
     const path = `${config.paths.state}/cluster.db`
     this.#store = store ?? openStore(path, clock.wallMs())
     this.#keeper = new StoreKeeper(this.#store, { path, disk, unsaved, clock, log })
+    const { epoch, restored } = this.#keeper
+    this.#diskWatch = new DiskWatch({ directory: config.paths.state, clock,
+      limitSeconds: DISK_LIMIT_SECONDS * config.timers.failureDetectionMultiplier,
+      probe: () => this.#probeDisk(), onChange: problem => this.#diskChanged(problem) })
     const votes = new VoteStore({
       directory: config.paths.state, clock, disk, stored: this.#store.votes,
       isCopy: this.#store.isCopy && this.#store.recordsBirth, sync: () => this.#keeper.sync(),
@@ -120,7 +127,9 @@ export class ClusterLife implements ClusterLink {
     this.node = new ClusterNode({
       nodeId: identity.certificate.nodeId, name: identity.certificate.nodeName,
       label: identity.cluster.id, keys: this.trust.keys.meshKeys(), address: this.address,
-      localHost: own.mesh.local, isAddressAbsent: !own.isPresent, store: this.#keeper, clock,
+      localHost: own.mesh.local, isAddressAbsent: !own.isPresent, clock,
+      store: { epoch, restored, save: change => this.#keeper.save(change),
+        sync: () => this.#diskWatch.follow(this.#keeper.sync()) },
       log: componentLog(log, 'cluster'), tables: SHARED_TABLES,
       order: { table: TABLE_CLUSTER, key: KEY_VOTERS, needsMajority,
         isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== identity.certificate.nodeId },
@@ -156,6 +165,7 @@ export class ClusterLife implements ClusterLink {
       ...host.followers(this, this.#ending.signal),
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
+      { follow: () => this.#keepReserve(), inputs: ({ records }) => [records.nodes] },
       { follow: () => this.#logFaults(), inputs: ({ records }) => [records.nodes] },
     ], host)
     const { tables } = this.node
@@ -256,7 +266,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   get isSplit(): boolean {
-    return this.records.restarting.size > 0
+    return this.records.restarting.size > 0 || this.records.suspended.size > 0
       || this.health.members().some(member => member.state === 'dead' && member.id !== null)
   }
 
@@ -326,6 +336,8 @@ export class ClusterLife implements ClusterLink {
   }
 
   async change<T = void>(plan: Plan<T>, options?: ChangeOptions): Promise<T> {
+    this.checkDiskResponds()
+    if (options?.isRemoval === true) this.#keeper.makeRoom()
     const isAlone = this.isManager && !this.agreement.isRequired
     if (isAlone && !this.replica.may('change alone')) await this.replica.until('change alone', TABLES_WAIT_MS)
     return this.agreement.change(this.#prepared(plan, options), options)
@@ -455,8 +467,20 @@ export class ClusterLife implements ClusterLink {
     return this.#keeper.syncLatency
   }
 
+  get diskProblem(): DiskProblem | null {
+    return this.#diskWatch.problem
+  }
+
   checkDisk(): void {
+    this.checkDiskResponds()
     this.#keeper.check()
+    this.#keepReserve()
+  }
+
+  /** @throws StorageError instead of letting the caller wait for a disk that hangs */
+  checkDiskResponds(): void {
+    const problem = this.diskProblem
+    if (problem?.fault === 'hung') throw new StorageError(problem.reason, this.#host.config.paths.state, null)
   }
 
   snapshot(): Uint8Array {
@@ -471,6 +495,7 @@ export class ClusterLife implements ClusterLink {
   async close(): Promise<void> {
     this.end()
     this.#isClosed = true
+    this.#diskWatch.close()
     this.#followers.stop()
     this.replica.close()
     this.#writes.close()
@@ -506,6 +531,30 @@ export class ClusterLife implements ClusterLink {
   /** IPv4 does not depend on this. The next move() tries again. */
   async #listenOnIpv6(): Promise<void> {
     this.#listenFault = await this.node.moveIpv6(this.own.address6).then(() => null, messageOf)
+  }
+
+  #keepReserve(): void {
+    if (this.isManager) fillReserve(this.#host.config.paths.state)
+  }
+
+  async #probeDisk(): Promise<void> {
+    this.#keeper.check()
+    await this.save()
+  }
+
+  #diskChanged(problem: DiskProblem | null): void {
+    const { log } = this.#host
+    if (problem === null) log.info('the disk works again; this node takes on work again')
+    else log.error(problem, 'the disk does not work; this node keeps forwarding, but counts as down')
+    this.node.setDiskFault(problem?.fault)
+    this.#membersChanged(null)
+  }
+
+  #followSuspended(): void {
+    const ids = this.node.members().filter(member => isPresent(member) && member.diskFault !== undefined)
+      .map(({ id }) => id!)
+    this.records.setSuspended(this.diskProblem === null ? ids : [...ids, this.nodeId], this.nodeId)
+    this.replica.follow(false)
   }
 
   #replicaChanged(): void {
@@ -601,6 +650,7 @@ export class ClusterLife implements ClusterLink {
 
   #membersChanged(left: string | null): void {
     if (left !== null) this.trust.server.freeName(left)
+    this.#followSuspended()
     this.health.follow()
     this.#followers.schedule()
   }

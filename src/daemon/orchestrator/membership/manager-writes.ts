@@ -28,7 +28,7 @@ const IDLE_MAINTAIN_MS = 10_000
 
 type Membership =
   & ClusterLink
-  & Readonly<{ node: ClusterNode; trust: ClusterTrust; sync(): Promise<void> }>
+  & Readonly<{ node: ClusterNode; trust: ClusterTrust; sync(): Promise<void>; checkDiskResponds(): void }>
 
 export class ManagerWrites {
   readonly agreement: Agreement
@@ -47,7 +47,10 @@ export class ManagerWrites {
     this.#maintenance = host.loops.add({ what: 'agree with the other managers', severity: 'warning',
       backoff: EVERY_SECOND, callsPeers: true, signal: closing }, () => this.#maintain())
     const calls = new AgreementCalls({ nodeId, rpc, closing,
-      handle: (from, request) => this.agreement.handle(from, request).finally(() => this.#wake()) })
+      handle: async (from, request) => {
+        cluster.checkDiskResponds()
+        return this.agreement.handle(from, request).finally(() => this.#wake())
+      } })
     handlers.register('agreement', calls.serve)
     const rows = new AgreedRows({
       tables: node.tables,
@@ -55,7 +58,7 @@ export class ManagerWrites {
       nowMs: () => clock.nowMs(),
       names: AGREED_TABLES,
     })
-    const isDown = (id: string): boolean => id !== nodeId && (records.nodes.get(id)?.hidden ?? true)
+    const isDown = (id: string): boolean => id !== nodeId && !records.isWorking(id)
     this.agreement = new Agreement({
       node: nodeId,
       clock,

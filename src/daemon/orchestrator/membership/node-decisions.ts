@@ -55,6 +55,10 @@ export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], w
     throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
       + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
   }
+  if (node.diskFault !== undefined && !force) {
+    throw new ConflictError(`the disk of node ${node.name} does not work, but its tasks still run; repair the disk, `
+      + 'turn the host off, or use --force', { node: node.name })
+  }
   // During a change of its role, in either direction, a node may hold what a manager holds.
   const revocation = trust.revocation(node.pendingRole === undefined ? node : { ...node, role: 'manager' })
   return { writes: [{ table: TABLE_NODE_SPEC, key: node.id, value: null }, ...revocation],

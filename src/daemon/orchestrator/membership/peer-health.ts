@@ -21,7 +21,7 @@ import { ClusterTunnels } from './tunnels.ts'
 import type { NodeView, PeerView, PingView } from './views.ts'
 
 type Cluster = Readonly<{ node: ClusterNode; records: ClusterRecords; isRemoved(nodeId: string): boolean }>
-  & Pick<ClusterLink, 'dataAddress'>
+  & Pick<ClusterLink, 'dataAddress' | 'nodeId'>
 
 export class PeerHealth {
   readonly tunnels: ClusterTunnels
@@ -114,14 +114,17 @@ export class PeerHealth {
   }
 
   peers(): PeerView[] {
-    const { mesh, tables } = this.#cluster.node
+    const { node: { mesh, tables }, nodeId, records: { suspended } } = this.#cluster
     const nowMs = this.#host.clock.nowMs()
     const replicas = new Map(tables.peers().map(peer => [peer.name, peer]))
     return this.members().map((member): PeerView => {
       const { address, heardMs, host6, id, localHost, name, reason, roundTripMs, source, state } = member
       const keepAlive = mesh.keepAliveOf(name)
-      const doubt = keepAlive?.doubt ?? null
+      // Nodes of older releases send no keepalives to a node whose disk has failed.
+      const doubt = suspended.has(nodeId) ? null : keepAlive?.doubt ?? null
       const { clockAheadMs = null, isEqual = null } = replicas.get(name) ?? {}
+      // A node whose disk has failed takes no part in comparisons.
+      const isCompared = isEqual !== null && !suspended.has(id ?? '') && !suspended.has(nodeId)
       const tunnel = this.tunnels.view(name)
       return {
         name, id, mesh: formatMeshAddress(address), state,
@@ -132,7 +135,7 @@ export class PeerHealth {
         reason: state === 'left' ? reason : doubt ?? reason, doubtful: doubt !== null,
         // Keepalives are more frequent than the probes of SWIM.
         rttMs: keepAlive?.roundTripMs ?? roundTripMs,
-        tables: isEqual === null ? 'unknown' : isEqual ? 'equal' : 'differ',
+        tables: !isCompared ? 'unknown' : isEqual ? 'equal' : 'differ',
         lastSeenMsAgo: Number.isFinite(heardMs) ? Math.max(0, nowMs - heardMs) : null,
         pathMtuOctets: this.#paths.mtuOctets(name), clockAheadMs, ...tunnel !== null && { tunnel },
       }

@@ -5,7 +5,7 @@ import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { withoutOwnLabels } from '../../../cluster/features/node-labels.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
-import type { GossipMember } from '../../../overlay/gossip.ts'
+import type { DiskFault, GossipMember } from '../../../overlay/gossip.ts'
 import { meshAddressOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import type { NodeRow } from '../../store/records/shapes.ts'
@@ -17,6 +17,8 @@ type Whole = Readonly<{
   records: ClusterRecords
   nodeId: string
   epoch: number
+  /** Of this node. */
+  diskFault?: DiskFault | undefined
   members: readonly GossipMember[]
   restarts: ReturnType<Tables['restarts']>
 }>
@@ -32,7 +34,8 @@ export function nodeViews(whole: Whole): NodeView[] {
 function leaderOf({ records, nodeId, members }: Whole): string | null {
   const present = new Set(members.filter(isPresent).map(({ id }) => id)).add(nodeId)
   const managers = [...records.nodes]
-    .filter(([id, row]) => row.role === 'manager' && present.has(id) && !records.restarting.has(id)).map(([id]) => id)
+    .filter(([id, row]) => row.role === 'manager' && present.has(id)).map(([id]) => id)
+    .filter(id => !records.restarting.has(id) && !records.suspended.has(id))
   return rendezvousFirst('leader', managers)
 }
 
@@ -59,12 +62,15 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
   const restart = whole.restarts.get(id)
   const { 'tapmesh.platform.os': os, 'tapmesh.platform.arch': arch } = row.labels
   const isRestarting = restart?.isAssumed === false
-  const ready = !isRestarting && (self || (member !== undefined && isPresent(member)))
+  const present = member !== undefined && isPresent(member) ? member : undefined
+  const diskFault = self ? whole.diskFault : present?.diskFault
+  const ready = !isRestarting && (self || (present !== undefined && diskFault === undefined))
   const pending = pendingRole(whole.records.roleOf(id))
   return {
     id, self, name: row.name, role: row.role, status: ready ? 'Ready' : isRestarting ? 'Restarting' : 'Down',
     ...pending !== undefined && { pendingRole: pending },
     ...isRestarting && { restartSecondsLeft: Math.ceil(restart.leftMs / 1000) },
+    ...diskFault !== undefined && { diskFault },
     ...specFields(row, spec),
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
       : id === leader ? 'Leader' : 'Reachable',

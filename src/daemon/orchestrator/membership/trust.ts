@@ -201,7 +201,7 @@ export class ClusterTrust {
   async #attend(): Promise<void> {
     const { certificate: { nodeId }, cluster } = this.identity
     const { isManager, replica } = this.#cluster
-    if (isManager && replica.may('change alone') && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
+    if (isManager && replica.may('change alone') && isRotator(nodeId, this.#cluster.records.facts.managers)) {
       this.#forgetEnded(this.#host.clock.wallMs())
       try {
         if (!cluster.insecure) this.keys.rotateIfDue()
@@ -250,7 +250,7 @@ export class ClusterTrust {
     this.#cancelSoon = undefined
     const { nodeId } = this.identity.certificate
     if (!this.#cluster.isManager || !this.#cluster.replica.may('repair records')) return
-    if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
+    if (!isLate && !isRotator(nodeId, this.#cluster.records.facts.managers)) return
     try {
       this.#cluster.write([...this.#cluster.node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
       const departed = [...this.#cluster.records.nodeSpecs.keys()].filter(id => this.revocations.has(id))

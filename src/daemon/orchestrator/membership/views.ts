@@ -34,6 +34,8 @@ export const clusterShape = z.strictObject({
   votersDown: z.array(z.string()).optional().describe('Those of the voters that are down; absent if there are none'),
   state: z.enum(REPLICA_STATES).describe("How far this node trusts its copy of the cluster's tables"),
   waitsFor: z.string().optional().describe('Why this node holds back work in that state; absent if it does not'),
+  diskProblem: z.string().optional()
+    .describe('Why this node counts as down although it forwards, and the fix; absent while its disk works'),
   latency: z.strictObject({ agreementMs: z.number().nullable(), diskMs: z.number().nullable() })
     .describe('Median time that the last changes took until a majority had them, and that the last syncs of cluster.db '
       + 'took; null with fewer than three in five minutes'),
@@ -78,6 +80,8 @@ export const nodeShape = z.strictObject({
   status: z.enum(['Ready', 'Down', 'Restarting'])
     .describe('"Restarting": the node has announced a restart, and its tasks still serve'),
   restartSecondsLeft: count.optional().describe('Time until a restarting node is treated as failed'),
+  diskFault: z.enum(['hung', 'failing']).optional()
+    .describe('Present while the node forwards, but is "Down" for the other nodes because it cannot save its state'),
   availability: z.enum(['Active', 'Pause', 'Drain'])
     .describe('Whether the node accepts new service tasks (Active), only keeps its tasks (Pause), '
       + 'or has them moved away (Drain)'),

@@ -6,11 +6,12 @@ import { sleep } from '../../../base/clock.ts'
 import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
 import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
+import { StorageError } from '../../../base/storage-error.ts'
 import { printableLine } from '../../../base/text.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
 import { renderContents } from '../../../cluster/secrets/templating.ts'
-import { UNHEALTHY } from '../../../cluster/services/placement/claims.ts'
+import { NOT_SAVED, UNHEALTHY } from '../../../cluster/services/placement/claims.ts'
 import { slotKey } from '../../../cluster/services/placement/vacancies.ts'
 import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { DRAIN_MESSAGE } from '../../../cluster/services/tasks/drain-message.ts'
@@ -178,10 +179,11 @@ export class ServiceAgent {
     let occupants: ReadonlyMap<string, string> | undefined
     return {
       mayJudge: link.replica.may('judge slots'), isFollowed: link.isFollowed && plane.publisher.isCurrent,
-      mustNotClaim: !link.replica.may('claim slots'), timeoutMsOf, lag: link.lag,
+      mustNotClaim: !link.replica.may('claim slots') || link.records.suspended.has(link.nodeId),
+      timeoutMsOf, lag: link.lag,
       contact: id => link.contact(id),
       mayStop: (task, service) => this.#parts.mayStop?.(task, service) ?? true,
-      acceptsTasks: () => tasks.unit.acceptsTasks,
+      acceptsTasks: () => tasks.unit.acceptsTasks && !this.#isDiskFailing,
       unlisted: () => unlisted ??= link.peerIds.filter(id => !link.records.nodes.has(id)),
       // The disk may still refuse the rows that wait behind a job.
       isSaved: () => state.unsaved.size === 0 && state.disk.lastJob === null,
@@ -192,6 +194,10 @@ export class ServiceAgent {
         return lacks.get(network)!.get(key) ?? null
       },
     }
+  }
+
+  get #isDiskFailing(): boolean {
+    return [...this.#parts.state.unsaved.keys()].some(path => path.endsWith('.db'))
   }
 
   /** By slotKey(): why a slot is not free although the orchestrator has no live task in it. */
@@ -245,8 +251,10 @@ export class ServiceAgent {
       }
       log.warn({ service: order.service.spec.name, slot: order.slot, err: error },
         'failed to start service task')
+      // A failure would pause an update of the service, or roll it back.
+      const cause = error instanceof StorageError && this.#isDiskFailing ? `${NOT_SAVED}: ` : ''
       this.#tell({ type: 'refused', task: order.task,
-        error: String((error as Error).message).slice(0, ERROR_LETTERS_MAX),
+        error: `${cause}${(error as Error).message}`.slice(0, ERROR_LETTERS_MAX),
         isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
     }
   }

@@ -18,8 +18,9 @@ import { previousKey } from '../../../cluster/services/rows.ts'
 import { volumeFactOf } from '../../../cluster/services/volume-rows.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
+import { DisplacedEndpoints } from './displaced-endpoints.ts'
 import { kindAt, type KindName, KINDS } from './kinds.ts'
-import { decodeRow, type EndpointRow, type NodeRow, ownerOf } from './shapes.ts'
+import { decodeRow, type EndpointRow, type NodeRow, ownerOf, TABLE_ENDPOINT } from './shapes.ts'
 
 /** A row as it is taken up: null when it was deleted. */
 type TableRow = Readonly<{
@@ -64,6 +65,11 @@ export class ClusterRecords extends KindMaps {
   readonly dataAddresses = new WatchedMap<DataAddresses>()
   /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
   readonly restarting = new WatchedMap<true>()
+  /**
+   * By node id: the nodes whose disks hang or keep failing, this one included. They forward, so their rows are shown, but
+   * in `facts` the other ones are down.
+   */
+  readonly suspended = new WatchedMap<true>()
   /** By node name: the nodes whose keepalives are missing. */
   readonly doubtful = new WatchedMap<true>()
   /** By node name: the nodes to or from which frames are known not to get through. Only ClusterTunnels writes it. */
@@ -83,6 +89,8 @@ export class ClusterRecords extends KindMaps {
   readonly policyStamps: WatchedMap<bigint> = this.facts.policyStamps
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
   readonly #endpointsIn = this.endpoints.index(({ hidden, network }) => hidden ? null : network)
+  readonly #displaced = new DisplacedEndpoints(this.endpoints)
+  #suspendedPeers: ReadonlySet<string> = new Set()
   #family: Family = 4
   #localPaths: ReadonlyMap<string, string> = new Map()
 
@@ -91,14 +99,16 @@ export class ClusterRecords extends KindMaps {
     const { facts } = this
     for (const table of [this.nodeRows, this.roles]) table.watch(id => this.#updateNode(id))
     this.nodes.watch(id => this.#updateAddresses(id))
-    for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
+    for (const table of [this.nodes, this.nodeSpecs, this.restarting, this.suspended]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
     }
     this.policies.watch((_, after, before) => this.policyTargets.replace(before, after))
     this.settings.watch((key, row) => facts.settings.put(key, row))
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
-    this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
-      id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: row.hidden }))
+    this.tasks.watch(key => this.#updateTask(key))
+    this.suspended.watch(id => {
+      for (const key of this.tasks.keys()) if (ownerOf(key) === id) this.#updateTask(key)
+    })
     this.volumeRows.watch((key, row) => facts.volumes.put(key, row && volumeFactOf(key, row)))
     this.services.watch((key, row) => {
       facts.rows.put(key, row && plainRow(row))
@@ -115,6 +125,7 @@ export class ClusterRecords extends KindMaps {
     const { idOf, name, shape } = kindAt(row) ?? {}
     if (shape === undefined) return false
     const isChanged = this.#put(this[name as keyof Maps] as Map<string, Known<object>>, idOf?.(row.key) ?? row.key, row, shape)
+    if (row.table === TABLE_ENDPOINT) this.#displaced.follow(row.key)
     if (row.table !== TABLE_POLICY) return isChanged
     this.policyStamps.put(row.key, row.stamp === 0n ? undefined : row.stamp)
     return true
@@ -123,6 +134,19 @@ export class ClusterRecords extends KindMaps {
   setRestarting(nodes: ReadonlySet<string>): void {
     for (const id of this.restarting.keys()) if (!nodes.has(id)) this.restarting.delete(id)
     for (const id of nodes) if (!this.restarting.has(id)) this.restarting.set(id, true)
+  }
+
+  setSuspended(nodes: readonly string[], self: string): void {
+    if (nodes.length === this.suspended.size && nodes.every(id => this.suspended.has(id))) return
+    this.#suspendedPeers = new Set(nodes.filter(id => id !== self))
+    for (const id of this.suspended.keys()) if (!nodes.includes(id)) this.suspended.delete(id)
+    for (const id of nodes) if (!this.suspended.has(id)) this.suspended.set(id, true)
+    this.#displaced.setSuspended(this.#suspendedPeers)
+  }
+
+  /** Whether a node is known, is here, and has a disk that works. */
+  isWorking(nodeId: string): boolean {
+    return this.nodes.get(nodeId)?.hidden === false && !this.suspended.has(nodeId)
   }
 
   /** @param paths the local addresses in use, by advertised gossip address */
@@ -153,6 +177,12 @@ export class ClusterRecords extends KindMaps {
     else this.nodes.set(id, { ...row, role: activeRole(this.roleOf(id)) })
   }
 
+  #updateTask(key: string): void {
+    const [row, node] = [this.tasks.get(key), ownerOf(key)]
+    this.facts.tasks.put(key, row && { ...plainRow(row), id: key.slice(key.indexOf('/') + 1), node,
+      isHidden: row.hidden || this.#suspendedPeers.has(node) })
+  }
+
   #updateAddresses(id: string): void {
     const node = this.nodes.get(id)
     if (node === undefined) return void this.dataAddresses.delete(id)
@@ -163,11 +193,13 @@ export class ClusterRecords extends KindMaps {
   #nodeFact(id: string): NodeFact | undefined {
     const node = this.nodes.get(id)
     const spec = this.nodeSpecs.get(id)
+    const isAlive = node?.hidden === false && !this.#suspendedPeers.has(id)
     return node && {
-      id, name: node.name, role: node.role, isAlive: !node.hidden, availability: spec?.availability ?? 'active',
+      id, name: node.name, role: node.role, isAlive, availability: spec?.availability ?? 'active',
       level: levelOf(node), labels: { ...node.labels, ...spec?.labels }, resources: node.resources, joinedAt: node.joinedAt,
       address: node.meshAddress ?? node.address,
       ...this.restarting.has(id) && { isRestarting: true },
+      ...isAlive && this.suspended.has(id) && { isSuspended: true },
     }
   }
 

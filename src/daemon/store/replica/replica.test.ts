@@ -26,8 +26,9 @@ function cluster() {
     world.start(node)
     node.states = []
     node.replica = new Replica({ clock, history, nodeId: node.id, tables: node.tables, save: async () => {},
-      records: { nodes: watched(world.nodes.map(({ id }) => [id, { role: 'manager' }])), restarting: watched() },
-      step: event => world.step(node, event), peerIds: () => [], onChange: () => node.states.push(node.replica.state) })
+      records: { nodes: watched(world.nodes.map(({ id }) => [id, { role: 'manager' }])), restarting: watched(),
+        suspended: watched() }, step: event => world.step(node, event), peerIds: () => [],
+      onChange: () => node.states.push(node.replica.state) })
     world.runFor(3000)
   }
   const passDays = days => {

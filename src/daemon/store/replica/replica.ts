@@ -41,7 +41,7 @@ type Parts = Readonly<{
   clock: Clock
   nodeId: string
   history: History
-  records: Pick<ClusterRecords, 'nodes' | 'restarting'>
+  records: Pick<ClusterRecords, 'nodes' | 'restarting' | 'suspended'>
   tables: Tables
   step: (event: TablesEvent) => void
   /** Resolves when the tables are on disk. */
@@ -73,7 +73,8 @@ export class Replica implements ReplicaView {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#asks = new Throttle(parts.clock, () => parts.step({ type: 'ask', peers: this.#asked }))
-    for (const map of [parts.records.nodes, parts.records.restarting]) map.watch(() => this.#isDue = true)
+    const { nodes, restarting, suspended } = parts.records
+    for (const map of [nodes, restarting, suspended]) map.watch(() => this.#isDue = true)
   }
 
   get state(): ReplicaState {
@@ -118,9 +119,9 @@ export class Replica implements ReplicaView {
   }
 
   #update(): void {
-    const { clock, history, nodeId, onChange, peerIds, records: { nodes }, tables } = this.#parts
+    const { clock, history, nodeId, onChange, peerIds, records: { nodes, suspended }, tables } = this.#parts
     this.#isDue = false
-    const peers = tables.peers().filter(({ state }) => state === 'alive')
+    const peers = tables.peers().filter(({ node, state }) => state === 'alive' && !suspended.has(node))
     const sources = peers.filter(({ isComplete }) => isComplete)
     const others = [...nodes.keys()].filter(id => id !== nodeId)
     const hasPeers = others.length > 0 || peerIds().length > 0
@@ -162,11 +163,12 @@ export class Replica implements ReplicaView {
 
   /** @returns the managers whose rows this one has not seen since the managers changed */
   #compareManagers(sources: readonly PeerView[], others: readonly string[]): PeerView[] {
-    const { clock, nodeId, records: { nodes, restarting } } = this.#parts
+    const { clock, nodeId, records: { nodes, restarting, suspended } } = this.#parts
     const managers = others.filter(id => nodes.get(id)!.role === 'manager')
-    const running = managers.filter(id => !nodes.get(id)!.hidden && !restarting.has(id))
+    const running = managers.filter(id => !nodes.get(id)!.hidden && !restarting.has(id) && !suspended.has(id))
     const isManager = nodes.get(nodeId)?.role === 'manager'
-    const key = running.toSorted().join()
+    // While its own disk fails, this node cannot ask for the rows that it misses.
+    const key = `${running.toSorted().join()} ${suspended.has(nodeId)}`
     if (key !== this.#managers || sources.length === 0) {
       this.#managers = key
       this.#managersSinceMs = clock.nowMs()

@@ -33,7 +33,11 @@ export const nodes: Check = {
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
     let isManagerUp = false
     const running = new Set<string>()
-    const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, role, status }) => {
+    const found = await Promise.all(asked.map(async ({ diskFault, id, name, restartSecondsLeft, role, status }) => {
+      if (diskFault !== undefined) {
+        running.add(id)
+        return [] // the check of the disks reports it
+      }
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
       const warning = removalWarning([{ id, name }], records.facts.volumesOn)
       const command = `tapmesh node rm ${nodeArgument({ id, name }, all)}`
@@ -99,7 +103,7 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place, 
 }
 
 /** @param place the node's gossip address for UDP and TCP, such as "192.168.56.12:7946" */
-async function call(place: string, signal: AbortSignal): Promise<Answer> {
+export async function call(place: string, signal: AbortSignal): Promise<Answer> {
   const { promise, resolve } = Promise.withResolvers<Answer>()
   const socket = connect({ host: hostOf(place), port: Number(place.split(':').at(-1)) })
   socket.setTimeout(ANSWER_MS, () => resolve('silent'))

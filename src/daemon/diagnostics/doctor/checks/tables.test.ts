@@ -1,12 +1,16 @@
 // Why the tables of two nodes differ.
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import test from 'ava'
+import { OWN_HOST, unusedPort } from '../../../../base/own-address.test-kit.ts'
 import { replicaIn } from '../../../store/replica/replica.test-kit.ts'
 import { lagShareOf } from '../history.ts'
 import { tables } from './tables.ts'
 
-async function fixFor(clockAheadMs: number | null, lagShare = 0, laggingPeers: string[] = []): Promise<string> {
+async function fixFor(clockAheadMs: number | null, lagShare = 0, laggingPeers: string[] = [],
+  port = unusedPort()): Promise<string> {
   const parts = {
-    cluster: { peers: () => [{ name: 'b', clockAheadMs }] },
+    cluster: { peers: () => [{ name: 'b', clockAheadMs, mesh: `${OWN_HOST}:${port}` }] },
     config: { node: { name: 'a' }, mesh: { port: 7946 }, paths: {} },
     history: { apartFor: () => ['b'], lagShare: () => lagShare },
     state: { link: { replica: replicaIn(), laggingPeers } },
@@ -17,6 +21,15 @@ async function fixFor(clockAheadMs: number | null, lagShare = 0, laggingPeers: s
 test('a clock that is far off is named instead of the firewall', async t => {
   for (const aheadMs of [86_400_000, -86_400_000]) t.regex(await fixFor(aheadMs), /synchronize the clocks/)
   for (const aheadMs of [null, 20_000]) t.regex(await fixFor(aheadMs), /allow TCP port 7946/)
+})
+
+test('the firewall is not blamed if the other daemon accepts a connection', async t => {
+  const server = createServer(socket => socket.destroy()).listen(0, OWN_HOST)
+  t.teardown(() => server.close())
+  await once(server, 'listening')
+  const findings = await fixFor(0, 0, [], (server.address() as AddressInfo).port)
+  t.regex(findings, /check the disk and the log of b/)
+  t.notRegex(findings, /allow TCP/)
 })
 
 test('an overloaded node is named instead of the firewall, at both ends', async t => {

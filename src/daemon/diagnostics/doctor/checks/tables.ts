@@ -3,6 +3,7 @@
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { WAITS_FOR } from '../../../store/replica/state.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
+import { call } from './nodes.ts'
 
 const NAME = 'tables'
 /** While many objects are being created, tables differ briefly all the time. */
@@ -13,7 +14,7 @@ const MORE_CPU = 'give the host more CPU time, or reduce its load; `top` shows w
 
 export const tables: Check = {
   ...described(NAME),
-  run: async parts => {
+  run: async (parts, signal) => {
     const { cluster, config, history, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
     const { replica } = state.link
@@ -32,11 +33,12 @@ export const tables: Check = {
     const overload: Problem[] = lagShare < OVERLOADED_SHARE ? [] : [{ severity: 'warning', mend: MORE_CPU,
       text: `the daemon is overloaded: its work was late ${Math.round(100 * lagShare)}% of the time, `
         + 'so changes and new tasks are delayed' }]
-    const differences = history.apartFor(APART_MS).map((peer): Problem => {
+    const differences = await Promise.all(history.apartFor(APART_MS).map(async (peer): Promise<Problem> => {
       // Both ends produce the same finding, so that it is reported once.
       const pair = [self, peer].sort()
       const differs = `cluster state has differed for more than ${APART_MS / 1000} s`
-      if (Math.abs(cluster.peers().find(({ name }) => name === peer)?.clockAheadMs ?? 0) > FUTURE_MAX_MS) {
+      const { clockAheadMs, localMesh, mesh, usesLocal } = cluster.peers().find(({ name }) => name === peer)!
+      if (Math.abs(clockAheadMs ?? 0) > FUTURE_MAX_MS) {
         return { node: pair.join(', '),
           text: `${differs}: the clocks of these nodes differ, and updates from the future are held back`,
           mend: 'synchronize the clocks, for example with NTP; the state then recovers by itself' }
@@ -44,9 +46,13 @@ export const tables: Check = {
       if (lagShare > 0 || laggingPeers.includes(peer)) {
         return { node: pair.join(', '), text: `${differs}: one of these nodes is overloaded`, mend: MORE_CPU }
       }
-      return { node: pair.join(', '), text: `${differs}: one of these nodes is missing updates`,
-        mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
-    })
+      const text = `${differs}: one of these nodes is missing updates`
+      if (await call(usesLocal === true ? localMesh! : mesh, signal) !== 'daemon') {
+        return { node: pair.join(', '), text, mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
+      }
+      // A node of an older release does not report that its disk hangs.
+      return { node: pair.join(', '), text, mend: `check the disk and the log of ${peer}, and run there: tapmesh doctor` }
+    }))
     return findingsOf(NAME, parts, [...overload, ...differences])
   },
 }
