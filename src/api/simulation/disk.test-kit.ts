@@ -12,9 +12,16 @@ import { silently } from './network.test-kit.ts'
 /** As in docs/how-to/upgrade-0.1.0.md. */
 const ARCHIVED = /^(?:identity|secrets|cluster\.db.*)$/
 const SYNCHRONOUS_FULL = 2
+const SQLITE_IOERR = 10
 
 /** How long a sync takes, by state directory. */
 export const syncTimesMs = new Map<string, number>()
+/** `hang`: no sync ends. `fail`: every sync fails. `refuse`: every transaction fails, although the disk has room. */
+export const DISK_FAULTS = ['hang', 'fail', 'refuse'] as const
+type DiskFault = typeof DISK_FAULTS[number]
+/** By state directory, with the syncs that hang. */
+const faults = new Map<string, Readonly<{ kind: DiskFault; hanging: (() => void)[] }>>()
+const faultAt = (path: string) => [...faults].find(([directory]) => `${path}/`.startsWith(`${directory}/`))?.[1]
 /** The last connection that has used each file. */
 const databases = new Map<string | null, DatabaseSync>()
 
@@ -46,13 +53,18 @@ function syncNow(path: string): void {
 const contentOnDisk = (path: string): Buffer =>
   path.endsWith('.db') ? readFileSync(path) : synced.get(inodeOf(path))?.content ?? Buffer.alloc(0)
 
-function syncLater(fd: number, done: (error: null) => void): void {
+function syncLater(fd: number, done: (error: Error | null) => void): void {
   const link = `/proc/self/fd/${fd}`
   const complete = statSync(link).isFile() ? beginSync(link) : () => {}
-  setTimeout(() => {
+  const path = readlinkSync(link)
+  const end = (): void => {
+    const fault = faultAt(path)
+    if (fault?.kind === 'hang') return void fault.hanging.push(end)
+    if (fault?.kind === 'fail') return done(Object.assign(new Error('EIO: i/o error, fsync'), { code: 'EIO' }))
     complete()
     done(null)
-  }, syncTimesMs.get(dirname(readlinkSync(link))) ?? 0)
+  }
+  setTimeout(end, syncTimesMs.get(dirname(path)) ?? 0)
 }
 
 // The files are in memory, so the real calls would do nothing.
@@ -73,6 +85,7 @@ DatabaseSync.prototype.prepare = function(...args) {
 DatabaseSync.prototype.exec = function(sql) {
   const path = this.location()
   if (sql !== 'COMMIT' || path === null) return exec.call(this, sql)
+  if (faultAt(path)?.kind === 'refuse') throw Object.assign(new Error('disk I/O error'), { errcode: SQLITE_IOERR })
   const modifiedMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs
   const beforeMs = modifiedMs()
   exec.call(this, sql)
@@ -86,6 +99,18 @@ const filesIn = (directory: string): string[] =>
   readdirSync(directory, { withFileTypes: true }).filter(entry => entry.isFile()).map(({ name }) =>
     `${directory}/${name}`
   )
+
+export function breakDisk(host: Host, kind: DiskFault): void {
+  repairDisk(host)
+  faults.set(host.config.paths.state, { kind, hanging: [] })
+}
+
+export const hasBrokenDisk = ({ config }: Host): boolean => faults.has(config.paths.state)
+
+export function repairDisk({ config }: Host): void {
+  for (const end of faults.get(config.paths.state)?.hanging ?? []) setTimeout(end, 0)
+  faults.delete(config.paths.state)
+}
 
 /** SQLite does this by itself after some hundred changes. */
 export function checkpoint(host: Host): void {
