@@ -47,6 +47,15 @@ test('of two networks with one VNI the older keeps it, in whatever order they ar
   t.is(settled[1]!.vni, deriveVni('b', vni => vni === 5000))
 })
 
+test('a network names the oldest one that it overlaps', t => {
+  const subnet = fc.tuple(fc.nat(15), fc.integer({ min: 20, max: 24 })).map(([n, bits]) => `10.0.${n}.0/${bits}`)
+  fc.assert(fc.property(fc.array(subnet, { maxLength: 9 }), subnets => {
+    const claims = subnets.map((cidr, n) => claim(`n${n}`, 5000 + n, cidr, `2026-01-0${n + 1}T00:00:00Z`))
+    t.deepEqual(settleNetworks(claims).map(({ overlaps }) => overlaps), claims.map((own, n) =>
+      claims.slice(0, n).find(other => parsePrefix(other.subnet).overlaps(parsePrefix(own.subnet)))?.name ?? null))
+  }))
+})
+
 test('settled VNIs are different and do not depend on the order', t => {
   const claims = fc.array(fc.record({
     id: fc.string({ minLength: 1 }), name: fc.string({ minLength: 1 }),

@@ -65,17 +65,32 @@ export function settleNetworks<T extends NetworkClaim>(
   claims: readonly T[],
 ): SettledNetwork<T>[] {
   const vnis = new Set<number>()
-  const settled: SettledNetwork<T>[] = []
-  const cidrs: Prefix[][] = []
-  for (const claim of [...claims].sort(byAge)) {
+  const ordered = claims.toSorted(byAge)
+  const oldest = oldestOverlaps(ordered)
+  return ordered.map((claim, index) => {
     const vni = vnis.has(claim.vni) ? deriveVni(claim.name, one => vnis.has(one)) : claim.vni
     vnis.add(vni)
-    const own = [parsePrefix(claim.subnet), Prefix.tryParse(claim.subnet6 ?? '') ?? []].flat()
-    const other = settled[cidrs.findIndex(all => all.some(one => own.some(cidr => one.overlaps(cidr))))]
-    cidrs.push(own)
-    settled.push({ ...claim, vni, overlaps: other?.name ?? null })
+    return { ...claim, vni, overlaps: oldest[index]! < index ? ordered[oldest[index]!]!.name : null }
+  })
+}
+
+/** For each claim, the lowest index of those that overlap it, itself included. */
+function oldestOverlaps(claims: readonly NetworkClaim[]): number[] {
+  const oldest = claims.map((_, index) => index)
+  const subnets = claims.flatMap(({ subnet, subnet6 = '' }, index) =>
+    [parsePrefix(subnet), Prefix.tryParse(subnet6) ?? []].flat().map(cidr => ({ cidr, index })))
+  // Subnets overlap only by nesting, and in this order each comes after those that contain it.
+  subnets.sort(({ cidr: a }, { cidr: b }) =>
+    a.first.family - b.first.family || Number(a.first.value - b.first.value) || a.length - b.length)
+  let around: typeof subnets = []
+  for (const { cidr, index } of subnets) {
+    around = [...around.filter(outer => outer.cidr.overlaps(cidr)), { cidr, index }]
+    for (const outer of around) {
+      oldest[index] = Math.min(oldest[index]!, outer.index)
+      oldest[outer.index] = Math.min(oldest[outer.index]!, index)
+    }
   }
-  return settled
+  return oldest
 }
 
 function byAge(a: NetworkClaim, b: NetworkClaim): number {

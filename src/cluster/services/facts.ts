@@ -1,7 +1,7 @@
 // Rows of the shared tables as the machines of this folder take them: with their keys understood,
 // and without those that have no effect.
 import { type Watched, WatchedMap } from '../../base/watched-map.ts'
-import { clusterLevel, type Feature, FEATURES } from '../features/level.ts'
+import { clusterLevel, type Feature, FEATURES, supports } from '../features/level.ts'
 import type { Contact } from '../mesh/contact.ts'
 import type { HostResources } from './spec/resources.ts'
 import {
@@ -54,6 +54,8 @@ export type TaskFact = ServiceTaskRow & Readonly<{
 export class ClusterFacts {
   /** By id, including the nodes that are away. */
   readonly nodes = new WatchedMap<NodeFact>()
+  /** The group "standby" has the nodes that are here and do not know standby tasks. */
+  readonly nodesLacking = this.nodes.index(node => node.isAlive && !supports(node, 'standby') ? 'standby' : null)
   /** The service table by key. */
   readonly rows = new WatchedMap<ServiceRow>()
   /** The services that exist, by id. */

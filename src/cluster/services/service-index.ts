@@ -18,6 +18,7 @@ export type ServiceLookup = Readonly<{
 
 export class ServiceIndex implements ServiceLookup {
   readonly #byName = new MultiMap<string, IndexedService>()
+  readonly #byNetwork = new MultiMap<string, IndexedService>()
   /** By "NETWORK VIP". */
   readonly #byVip = new MultiMap<string, IndexedService>()
   /** By numberOf(). */
@@ -51,6 +52,10 @@ export class ServiceIndex implements ServiceLookup {
     return this.#byVip.get(`${network} ${vip}`)
   }
 
+  attachedTo(network: string): IndexedService[] {
+    return this.#byNetwork.get(network)
+  }
+
   /** @param before the object that was last given for this service */
   update(after: IndexedService | undefined, before: IndexedService | undefined): void {
     if (before !== undefined) this.#toggle(before, false)
@@ -61,6 +66,7 @@ export class ServiceIndex implements ServiceLookup {
     const { host, ingress } = this.#byPort
     this.#byName.toggle(service.spec.name.toLowerCase(), service, isPresent)
     for (const { id, vip } of service.spec.task.networks) {
+      this.#byNetwork.toggle(id, service, isPresent)
       if (vip !== undefined) this.#byVip.toggle(`${id} ${vip}`, service, isPresent)
     }
     for (const port of service.spec.ports) {

@@ -33,7 +33,7 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { requireFeature } from '../../store/records/facts.ts'
 import {
-  encodeRow, INGRESS_ENDPOINT, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
+  encodeRow, INGRESS_ENDPOINT, isHostRow, namedTaskKey, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
 } from '../../store/records/shapes.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
@@ -542,17 +542,16 @@ function isExposed({ state: { exposures, link } }: Parts, { id }: NetworkRecord)
 export function usersOf({ state, state: { link: cluster } }: Parts, network: NetworkRecord): string[] {
   const here = [...state.endpointsIn(network.id).values()].map(({ task }) => task)
   if (cluster === null || network.scope === 'local') return here.map(task => task.name)
-  const { nodes, services, tasks } = cluster.records
-  const users = [...services].filter(([key, { spec }]) =>
-    !key.includes('/') && spec.task.networks.some(({ id }) => id === network.id))
-  const ofServices = new Set([...tasks.values()].map(({ container }) => container))
+  const { facts, nodes, tasks } = cluster.records
+  const users = facts.serviceIndex.attachedTo(network.id)
+  const isOfService = (key: string, container: string): boolean => tasks.get(key)?.container === container
   const elsewhere = cluster.records.endpointsOf(network.id)
-    .filter(row => ownerOf(row.key) !== cluster.nodeId && !ofServices.has(row.taskId) && !isHostRow(row))
+    .filter(row => ownerOf(row.key) !== cluster.nodeId && !isOfService(namedTaskKey(row), row.taskId) && !isHostRow(row))
     // The nodes' own endpoints go with the last published port, so the user has nothing to do about them.
     .filter(({ task }) => users.length === 0 || task !== INGRESS_ENDPOINT)
   return [
-    ...users.map(([, { spec }]) => `service ${spec.name}`),
-    ...here.filter(task => !ofServices.has(task.id)).map(task => task.name),
+    ...users.map(({ spec }) => `service ${spec.name}`),
+    ...here.filter(({ id, service }) => !isOfService(`${cluster.nodeId}/${service?.taskId}`, id)).map(task => task.name),
     ...elsewhere.map(({ key, task }) =>
       `${task} on ${nodes.get(ownerOf(key))?.name ?? 'another node'}`),
   ]

@@ -26,9 +26,10 @@ export class SharedNetworks {
     const { log, state } = this.#parts
     const claims = [...cluster.records.networks].map(([id, row]) => ({ ...row, id }))
     const settled = settleNetworks(claims)
+    const local = state.networks.list().filter(({ scope }) => scope === 'local')
     const kept = new Set<string>()
     for (const claim of settled) {
-      const fault = this.#faultOf(claim)
+      const fault = this.#faultOf(claim, local)
       if (fault !== null) {
         this.#tell(claim.id, fault)
         continue
@@ -89,8 +90,8 @@ export class SharedNetworks {
   }
 
   /** Why a network of the cluster cannot be used on this node; null when it can. */
-  #faultOf({ id, name, vni }: NetworkRow & { id: string }): string | null {
-    for (const own of this.#parts.state.networks.list()) {
+  #faultOf({ id, name, vni }: NetworkRow & { id: string }, local: readonly NetworkRecord[]): string | null {
+    for (const own of local) {
       if (own.scope === 'swarm' || own.id === id) continue
       const what = own.name === name ? 'name' : own.vni === vni ? 'VNI' : null
       if (what === null) continue

@@ -151,11 +151,14 @@ function jobStatus(facts: ClusterFacts, id: string): Pick<ServiceView, 'complete
   }
 }
 
-/** The plans of a service as if it were the only one. Other services matter only to a slot that needs a node. */
-function slotsAlone({ nodes, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
-  const rollout = rollouts.get(id)
-  return deciderOf({ nodes: [...nodes.values()], rollouts: new Map(rollout && [[id, rollout]]),
-    services: [services.get(id)!], tasks: [...tasksOf(id).values()] }).slotsOf(id)!
+/** The plans of a service as if it were the only one. Other services and nodes matter only to a slot that needs a node. */
+function slotsAlone({ nodes, nodesLacking, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
+  const [rollout, service, tasks] = [rollouts.get(id), services.get(id)!, [...tasksOf(id).values()]]
+  const [older] = nodesLacking('standby').keys()
+  const ids = service.spec.mode === 'global' ? nodes.keys()
+    : new Set([...tasks.map(({ node }) => node), older ?? ''])
+  return deciderOf({ nodes: [...ids].flatMap(node => nodes.get(node) ?? []),
+    rollouts: new Map(rollout && [[id, rollout]]), services: [service], tasks }).slotsOf(id)!
 }
 
 function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {
