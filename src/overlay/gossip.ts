@@ -58,7 +58,7 @@ export type Seeds = Readonly<{ seeds: readonly MeshAddress[]; behindNat: readonl
 /** Who sent a message: the member at whose address it began, and its node ID. Both are null where there is none. */
 type Sender = Readonly<{ name: string | null; id: string | null }>
 
-type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order'> & Readonly<{
+type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order' | 'hasOldLimits'> & Readonly<{
   log: Log
   clock: Clock
   nodeId: string
@@ -161,7 +161,7 @@ export class ClusterNode {
       name, node: parts.nodeId, epoch, tables: parts.tables, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, isComplete: parts.isComplete, voidFromMs: parts.voidFromMs, keepsRows: true,
       order: parts.order, isLagging: () => this.mesh.lag.isLagging(clock.nowMs()),
-      failureDetectionMultiplier: parts.failureDetectionMultiplier,
+      failureDetectionMultiplier: parts.failureDetectionMultiplier, hasOldLimits: parts.hasOldLimits,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
     const inbox = new Inbox({ nowMs: () => clock.nowMs(), defer: setImmediate, handle: event => this.#step(event),

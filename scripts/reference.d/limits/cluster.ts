@@ -28,7 +28,7 @@ import { INBOX_BYTES_MAX } from '../../../src/cluster/tables/inbox.ts'
 import { TOMBSTONE_MS } from '../../../src/cluster/tables/tombstones.ts'
 import { STARTS_MAX } from '../../../src/cluster/tables/log-order.ts'
 import { FUTURE_MAX_MS } from '../../../src/cluster/tables/parts.ts'
-import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OLD_ROWS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
 import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
 import { HISTORY_WRITERS_MAX } from '../../../src/daemon/orchestrator/conflicts/history.ts'
@@ -54,8 +54,9 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Peers whose path MTU is checked every 5 seconds', count(UNBUDGETED_PATHS_MAX),
     `A node checks ${ROUTINE_TURNS_PER_SECOND} paths a second, and prefers those in use.`],
   ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
-  ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
-    'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],
+  ['Rows in the cluster tables, including deleted ones',
+    `${count(ROWS_MAX)}, or ${count(OLD_ROWS_MAX)} below feature level 9; ${count(OWNER_ROWS_MAX)} per node`,
+    'Rejected; counters `tables.rowsFull`, `tables.ownerFull`. See [what a task needs](../explanation/cluster.md#size).'],
   ['Size of a service, with its command, environment and labels', bytes(LARGE_VALUE_OCTETS_MAX), ERROR],
   [`Total of services over ${bytes(VALUE_OCTETS_MAX)}, with their previous versions`, bytes(LARGE_TOTAL_OCTETS_MAX),
     ERROR],

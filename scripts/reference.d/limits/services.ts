@@ -23,7 +23,9 @@ import { ALLOWED_CIDRS_MAX } from '../../../src/cluster/services/spec/port-allow
 import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/spec/port-ranges.ts'
 import { MOVING_TASKS_MAX } from '../../../src/cluster/services/rollout/rebalance.ts'
 import { JOB_LOGS_MAX } from '../../../src/cluster/services/jobs.ts'
-import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS, RESTART_DELAY_MIN_MS } from '../../../src/cluster/services/placement/restarts.ts'
+import {
+  HISTORY_TASKS, HISTORY_TOTAL_MAX, REFUSED_DELAY_MAX_MS, RESTART_DELAY_MIN_MS,
+} from '../../../src/cluster/services/placement/restarts.ts'
 import { NAMED_SLOTS_BYTES_MAX } from '../../../src/cluster/services/rollout/rollout.ts'
 import { REPLICAS_MAX, SERVICE_NAME_MAX } from '../../../src/cluster/services/rows.ts'
 import { LARGE_VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
@@ -91,6 +93,8 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Delay between attempts to run a command that cannot start', duration(REFUSED_DELAY_MAX_MS),
     'The delay stops growing.'],
   ['Exited tasks kept per slot', count(HISTORY_TASKS), 'The oldest is removed with its log.'],
+  ['Exited tasks kept in the cluster, besides jobs and the last of each slot',
+    `${count(HISTORY_TOTAL_MAX)}, in equal shares per node`, 'The oldest of the node is removed with its log.'],
   ['Exited tasks of one job with logs on a node', count(JOB_LOGS_MAX), 'The oldest log is removed.'],
   ['Wait of a command for a service to converge',
     `${count(FAILURES_MAX)} failed tasks in a slot, or ${duration(STALLED_MS)} with a pending slot`,

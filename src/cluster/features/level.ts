@@ -88,6 +88,8 @@ export const FEATURES = {
   reservations: 9,
   /** A node publishes that the data of a volume is missing, and its slots wait. Below, their tasks fail. */
   lostVolumes: 9,
+  /** More than 262,144 rows, and tombstones that are cut as soon as there are too many. */
+  largeTables: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -161,6 +161,8 @@ export type TablesOptions = Readonly<{
   restored?: Restored
   /** False while this node lacks rows that it once had, or has never had. Default: true. */
   isComplete?: (() => boolean) | undefined
+  /** A node may run a release up to 0.4.0: see OLD_ROWS_MAX and cutTombstones(). Default: false. */
+  hasOldLimits?: (() => boolean) | undefined
   /** See mesh/lag.ts. Default: never. */
   isLagging?: (() => boolean) | undefined
   /**

@@ -34,7 +34,7 @@ test('tombstones of objects leave the digests at half of the limit, and those ar
   const { parts, pass, replica } = partsOf()
   const add = (from: number, count: number) =>
     Array.from({ length: count },
-      (_, index) => replica.put({ ...ROWS[0], key: `service-${from + index}` }, parts.runMs, parts))
+      (_, index) => replica.put(rowOf('b', SPECS, `service-${from + index}`, null, from), parts.runMs, parts))
   const old = add(0, TOMBSTONES_MAX / 2 + 2)
   pass(TOMBSTONE_MS)
   expireTombstones(parts, true)

@@ -125,7 +125,7 @@ export class Intake {
     if (replica.rows >= ROWS_MAX) return 'rowsFull'
     const owner = isOwned ? replica.ownerOf(row) : undefined
     if (owner === undefined || owner.entries.size < OWNER_ROWS_MAX) return null
-    const oldest = owner.oldestTombstone()
+    const oldest = owner.tombstones.first
     if (row.value !== null) return oldest === undefined ? 'ownerFull' : null
     return oldest === undefined || compareRows(row, oldest.row) < 0 ? 'expiredTombstone' : null
   }

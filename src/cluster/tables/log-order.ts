@@ -74,6 +74,11 @@ export class LogOrder {
     return table === this.#options?.table && key === this.#options.key
   }
 
+  /** Whether the row needs no majority even where there are voters. */
+  isDerived(place: Place): boolean {
+    return this.#options?.needsMajority(place) === false
+  }
+
   /** @param by a voters row that is not stored yet */
   isVoid(row: Row, by?: Row): boolean {
     const order = by === undefined ? this.#order : orderOf(by)

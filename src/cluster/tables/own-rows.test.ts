@@ -3,7 +3,7 @@ import test from 'ava'
 import { repairClock } from './clock-repair.ts'
 import { epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { partsOf, pretend, START_MS } from './parts.test-kit.ts'
-import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OLD_ROWS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { encodeMark, EPOCH_MAX } from './rows.ts'
 import { ENDPOINTS, SPECS, WALL_START_MS } from './simulation.test-kit.ts'
 
@@ -23,6 +23,16 @@ test('only new rows count toward the limit of the tables', t => {
   pretend(replica, 'rows', ROWS_MAX - 1)
   t.throws(() => own.write([spec('1'), spec('2')]), { message: /tables are full/ })
   t.notThrows(() => own.write([spec('old'), spec('none', null), spec('1')]))
+})
+
+test('a node writes no more rows than an older one accepts', t => {
+  let hasOldLimits = true
+  const { own, replica } = started([spec('old')], { hasOldLimits: () => hasOldLimits })
+  pretend(replica, 'rows', OLD_ROWS_MAX)
+  t.throws(() => own.write([spec('new')]), { message: /tables are full: .* upgrade all nodes/ })
+  t.notThrows(() => own.write([spec('old')]))
+  hasOldLimits = false
+  t.notThrows(() => own.write([spec('new')]))
 })
 
 test('only live rows in tables with owners count toward the limit of a node', t => {

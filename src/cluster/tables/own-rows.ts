@@ -7,7 +7,7 @@ import { decodeOwnerEpoch, encodeOwnerEpoch, epochKey, EPOCHS_TABLE } from './ep
 import type { Write } from './events.ts'
 import type { Membership } from './membership.ts'
 import type { Parts } from './parts.ts'
-import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OLD_ROWS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { RESTARTS_TABLE } from './restarts.ts'
 import { isKey } from './row-codec.ts'
 import {
@@ -297,17 +297,20 @@ export class OwnRows {
   }
 
   #checkRoom(writes: readonly Write[]): void {
-    const { node, replica } = this.#parts
+    const { node, options, replica } = this.#parts
     const fresh = writes.filter(w => w.value !== null && replica.get(w.table, w.key) === undefined)
     if (replica.rows + fresh.length > ROWS_MAX) {
       throw new LimitError(`the cluster tables are full: ${replica.rows} rows (maximum ${ROWS_MAX})`)
     }
+    if (fresh.length > 0 && replica.rows + fresh.length > OLD_ROWS_MAX && options.hasOldLimits?.() === true) {
+      throw new LimitError(`the cluster tables are full: ${replica.rows} rows (maximum ${OLD_ROWS_MAX} at this feature `
+        + 'level); upgrade all nodes, and check `tapmesh cluster feature-level`')
+    }
     const added = writes.filter(({ table, key, value }) =>
       value !== null && replica.table(table)!.owned && (replica.get(table, key)?.row.value ?? null) === null).length
-    const { entries } = replica.owners.of(node)
-    if (added === 0 || entries.size + added <= OWNER_ROWS_MAX) return
-    const live = [...entries].filter(entry => entry.row.value !== null).length
-    if (live + added > OWNER_ROWS_MAX) {
+    const { entries, tombstones } = replica.owners.of(node)
+    const live = entries.size - tombstones.size
+    if (added > 0 && live + added > OWNER_ROWS_MAX) {
       throw new LimitError(`this node owns too many rows: ${live} (maximum ${OWNER_ROWS_MAX}); `
         + 'move some of its tasks to another node')
     }

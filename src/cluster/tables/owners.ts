@@ -1,5 +1,6 @@
 // Who owns rows, and whether they are to be shown: a row of an owner-keyed table is, while its
 // owner is alive or restarting, and still in the boot in which it wrote it.
+import { PriorityQueue } from '../../base/priority-queue.ts'
 import type { OwnerEpoch } from './epochs.ts'
 import type { Peer } from './events.ts'
 import type { Entry } from './merkle-tree.ts'
@@ -21,6 +22,8 @@ export class Owner {
   readonly node: string
   /** its rows in owner-keyed tables, without that in `epochs` */
   readonly entries = new Set<Entry>()
+  /** Those among `entries`, by stamp, so that all nodes find the same one oldest. */
+  readonly tombstones = new PriorityQueue<Entry>((a, b) => compareRows(a.row, b.row))
   /** as its row in `epochs` says */
   current: OwnerEpoch | null = null
   /** as the membership says */
@@ -63,15 +66,6 @@ export class Owner {
   /** Boot epoch below which rows are void. */
   get newestEpoch(): number {
     return Math.max(this.current?.epoch ?? 0, this.peer?.epoch ?? 0)
-  }
-
-  /** By stamp, so that all nodes choose the same one. */
-  oldestTombstone(): Entry | undefined {
-    let oldest: Entry | undefined
-    for (const entry of this.entries) {
-      if (entry.row.value === null && (oldest === undefined || compareRows(entry.row, oldest.row) < 0)) oldest = entry
-    }
-    return oldest
   }
 
   isGone(epoch: number): boolean {

@@ -61,8 +61,10 @@ test('at most 4096 rows are held, and as many refusals', t => {
 })
 
 test('a tombstone is due once, in the second after it expires', t => {
-  const dead = new Tombstones(5000)
-  const [late, first, old, deleted] = [7500, 6500, 0, 5500].map(ms => ({ bornRunMs: ms - TOMBSTONE_MS }))
+  const dead = new Tombstones(5000, () => 'owned')
+  const [late, first, old, deleted] = [7500, 6500, 0, 5500].map(ms => ({ row: rowOf('b', 't', 'k', null),
+    bornRunMs: ms - TOMBSTONE_MS })
+  )
   const renewed = { ...first }
   for (const entry of [late, first, old, deleted, renewed]) dead.add(entry)
   dead.delete(deleted)

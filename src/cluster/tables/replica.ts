@@ -6,10 +6,12 @@ import type { LogOrder } from './log-order.ts'
 import { type Entry, MerkleTree, makeEntry } from './merkle-tree.ts'
 import { type Owner, Owners } from './owners.ts'
 import { LARGE_VALUE_OCTETS_MAX, largeOctetsOf, markOf, ownerOfKey, type Row, VALUE_OCTETS_MAX } from './rows.ts'
-import { TOMBSTONE_MS, Tombstones } from './tombstones.ts'
+import { type Rank, TOMBSTONE_MS, Tombstones } from './tombstones.ts'
 
 /** Rows of all tables together, tombstones included. */
-export const ROWS_MAX = 262_144
+export const ROWS_MAX = 524_288
+/** Releases up to 0.4.0 accept no more. */
+export const OLD_ROWS_MAX = 262_144
 /** Rows of one owner, tombstones included. At the limit, a new row displaces the owner's oldest tombstone. */
 export const OWNER_ROWS_MAX = 16_384
 /** Of all large rows together. Twice as much is accepted from others, because writers may be partitioned. */
@@ -43,7 +45,7 @@ export class Replica {
   constructor(self: string, specs: readonly TableSpec[], runMs: number, order?: LogOrder) {
     this.#self = self
     this.#order = order
-    this.dead = new Tombstones(runMs)
+    this.dead = new Tombstones(runMs, row => this.rankOf(row))
     for (const { allowsLarge, name, owned } of [...specs, { name: EPOCHS_TABLE, owned: true }]) {
       const valueOctetsMax = allowsLarge === true ? LARGE_VALUE_OCTETS_MAX : VALUE_OCTETS_MAX
       this.#tables.set(name, { name, owned, valueOctetsMax, tree: new MerkleTree() })
@@ -90,6 +92,12 @@ export class Replica {
   ownerOf(row: Row): Owner | undefined {
     return this.#tables.get(row.table)?.owned === true
       ? this.owners.get(ownerOfKey(row.key)) : undefined
+  }
+
+  rankOf(row: Row): Rank {
+    if (row.table === EPOCHS_TABLE) return 'object'
+    if (this.#tables.get(row.table)!.owned) return 'owned'
+    return this.#order?.isDerived(row) === true ? 'derived' : 'object'
   }
 
   /** A row in the place of the one that is there. The table must be known. */
@@ -151,7 +159,8 @@ export class Replica {
     const owner = this.ownerOf(row)
     if (owner !== undefined) {
       if (row.table === EPOCHS_TABLE) owner.current = null
-      else owner.entries.delete(entry)
+      owner.entries.delete(entry)
+      owner.tombstones.delete(entry)
       this.owners.sweep(owner)
     }
     entry.isShown = false
@@ -214,15 +223,17 @@ export class Replica {
   /** Losing this tombstone early is safe: if the deleted row comes back, its owner deletes it again. */
   #makeRoom(row: Row): void {
     const owner = row.table === EPOCHS_TABLE ? undefined : this.ownerOf(row)
-    const oldest = owner !== undefined && owner.entries.size >= OWNER_ROWS_MAX ? owner.oldestTombstone() : undefined
+    const oldest = owner !== undefined && owner.entries.size >= OWNER_ROWS_MAX ? owner.tombstones.first : undefined
     if (oldest !== undefined) this.drop(oldest)
   }
 
   #own(entry: Entry): void {
     const { row } = entry
     const owner = this.owners.of(ownerOfKey(row.key))
-    if (row.table === EPOCHS_TABLE) owner.current = decodeOwnerEpoch(row)
-    else owner.entries.add(entry)
+    if (row.table === EPOCHS_TABLE) return void (owner.current = decodeOwnerEpoch(row))
+    owner.entries.add(entry)
+    if (row.value === null) owner.tombstones.add(entry)
+    else owner.tombstones.delete(entry)
   }
 
   #note(entry: Entry, old: Row | null): void {

@@ -8,7 +8,7 @@ import { repairClock } from './clock-repair.ts'
 import type { TablesCounters } from './counters.ts'
 import { DIGEST_MS, Digests, type Match } from './digests.ts'
 import type { Peer, Persist, TablesEffect, TablesEvent, TablesOptions, Write } from './events.ts'
-import { expireTombstones } from './expiry.ts'
+import { cutTombstones, expireTombstones } from './expiry.ts'
 import { Gossiper } from './gossip.ts'
 import { Intake } from './intake.ts'
 import type { LogOrder } from './log-order.ts'
@@ -113,6 +113,7 @@ export class Tables {
     this.#handle(event)
     this.#mustPersist ||= isOutdated !== this.isOutdated || wasAway !== this.wasAway
     this.#runTimers()
+    cutTombstones(parts)
     if (parts.order.takeChange() || this.#hasNewRemoval) this.#findVoidRows()
     this.#hasVoidRows &&= !parts.stale.isEmpty
     if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)

@@ -102,6 +102,8 @@ export async function openGossip(settings: Settings, log: Log,
     label: `overlay ${subnet} ${vni} ${vxlanPort}`,
     keys: { primary: key, all: [key] },
     tables: [CLAIMS],
+    // Hosts have no feature level, so any of them may run an older release.
+    hasOldLimits: () => true,
     check: row => rowProblem(subnet, row),
     prove: () => NO_OCTETS,
     store: { epoch: lastEpoch, restored: null, save: ignore, sync: async () => {} },

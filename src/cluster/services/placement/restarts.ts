@@ -6,6 +6,8 @@ import { isOfGeneration } from '../templates.ts'
 
 /** Of one slot so many ended tasks are kept, to be looked at. */
 export const HISTORY_TASKS = 5
+/** Of all slots together, besides the last of each. Every node has an equal share. */
+export const HISTORY_TOTAL_MAX = 32_768
 /** Each attempt costs CPU time and leaves a deleted row in the tables, so a task that fails at once must not spin. */
 export const RESTART_DELAY_MIN_MS = 100
 /** A command that cannot even be started is tried less and less often, down to this. */

@@ -370,7 +370,8 @@ export class Orchestrator {
       if (!mayReturn && this.#own.forget(own, plan, now)) forgets.push(own.id)
       if (!own.isLive) this.#due.tasks.awaited.delete(own.id)
     }
-    const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row), now)
+    const surplus = [...this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row), now),
+      ...this.#own.takeSurplusHistory(facts.nodes.size)]
     forgets.push(...surplus)
     const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
       this.#own.publish(id)

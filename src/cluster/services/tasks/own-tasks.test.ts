@@ -1,9 +1,11 @@
 // Which service tasks a node keeps across a restart of its daemon.
 import test from 'ava'
 import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
+import { deciderOf } from '../placement/decide.ts'
 import { makeDrainCounters } from './drains.ts'
 import type { TaskFact } from '../facts.ts'
 import type { LocalEvent, RestoredTask } from '../orders.ts'
+import { HISTORY_TOTAL_MAX } from '../placement/restarts.ts'
 import type { ServiceTaskState } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
@@ -34,6 +36,22 @@ for (const [name, replicas, state, container, forgotten] of rows) {
   test(`what a new daemon forgets: ${name}`, t =>
     t.deepEqual(forgottenOf(replicas, state, container), forgotten))
 }
+
+test('beyond its share of the history, a node forgets its oldest tasks, but not the last of a slot that has run', t => {
+  const tasks = ['1', '1', '1', '1', '2', '2', '3'].map((slot, n) => {
+    const hasRun = n !== 5
+    return taskOf(`web.${slot}@n0`, hasRun ? 'failed' : 'rejected',
+      { id: `t${n}`, createdAt: n, stateAt: n, container: hasRun ? 'c' : null })
+  })
+  for (const [share, forgotten] of [[3, []], [1, ['t1', 't0']], [0, ['t2', 't1', 't0']]] as const) {
+    const own = new OwnTasks('n0', tasks.map(({ id, ...row }) =>
+      ({ id, row, local: 'ended', container: row.container, exitCode: 1 })), { nowMs: 0, wallMs: 0 })
+    const decider = deciderOf({ nodes: [nodeOf('n0')], services: [serviceOf('web', 3)], rollouts: new Map(), tasks })
+    for (const task of own) t.false(own.forget(task, decider.planOf(task.row), { nowMs: 0, wallMs: 0 }))
+    t.deepEqual(own.takeSurplusHistory(Math.floor(HISTORY_TOTAL_MAX / (share + 1)) + 1), [...forgotten])
+    t.is([...own].length, tasks.length - forgotten.length)
+  }
+})
 
 /** One node with the single-replica service "web". Its clock advances with each step. */
 function nodeWith(restored: RestoredTask[] = []) {

@@ -8,13 +8,13 @@ import type { TaskFact } from '../facts.ts'
 import { isJob, JOB_LOGS_MAX } from '../jobs.ts'
 import type { Now, RestoredTask } from '../orders.ts'
 import { OwnTask } from './own-task.ts'
-import { HISTORY_TASKS } from '../placement/restarts.ts'
+import { HISTORY_TASKS, HISTORY_TOTAL_MAX } from '../placement/restarts.ts'
 import { ENDED_STATES, type ServiceTaskRow, TABLE_TASK, taskKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { claimedState, isLaunched, restoredState, type TaskState } from './task-state.ts'
 import { isCurrent } from '../templates.ts'
 import { slotKey } from '../placement/vacancies.ts'
-import { volumeTaskOf } from '../placement/volume-homes.ts'
+import { hasBegun, volumeTaskOf } from '../placement/volume-homes.ts'
 
 export class OwnTasks {
   /** By task id, as of the last publish() of each. */
@@ -24,6 +24,8 @@ export class OwnTasks {
   readonly #tasks = new Map<string, OwnTask>()
   /** By service id: the exited tasks of a job that still have their logs. */
   readonly #jobLogs = new Map<string, Set<OwnTask>>()
+  /** The ended tasks that are kept only to be looked at. */
+  readonly #history = new Set<OwnTask>()
   /** The rows as they were last written. */
   #written = new WeakSet<TaskFact>()
   #serial = 0
@@ -76,11 +78,12 @@ export class OwnTasks {
   forget(own: OwnTask, plan: SlotPlan | undefined, now: Now): boolean {
     const { state } = own
     if (state.phase !== 'ended') return false
-    if (plan !== undefined && isJob(plan.service) ? this.#keepsOfJob(own, plan) : isHistory(own, plan)) return false
-    if (plan !== undefined && isHistoryAtZero(own, plan)) {
-      own.retire()
+    if (plan !== undefined && this.#keeps(own, plan)) {
+      if (isOnlyShown(own, plan)) this.#history.add(own)
+      else this.#history.delete(own)
       return false
     }
+    this.#history.delete(own)
     const logs = this.#jobLogs.get(own.row.service)
     if (logs?.delete(own) && logs.size === 0) this.#jobLogs.delete(own.row.service)
     const keepsPlace = plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)
@@ -89,15 +92,33 @@ export class OwnTasks {
     return !state.isForgotten
   }
 
+  /** Removes the oldest history beyond this node's share, and returns the ids of those tasks. */
+  takeSurplusHistory(nodes: number): string[] {
+    const share = Math.floor(HISTORY_TOTAL_MAX / nodes)
+    if (this.#history.size <= share) return []
+    return [...this.#history].sort(newestFirst).slice(share).map(own => {
+      this.#history.delete(own)
+      this.#tasks.delete(own.id)
+      return own.id
+    })
+  }
+
   /** Returns the ids of the oldest tasks of each job over JOB_LOGS_MAX. Only their rows are to remain. */
   takeSurplusLogs(planOf: (own: OwnTask) => SlotPlan | undefined, now: Now): string[] {
     return [...this.#jobLogs.values()].filter(logs => logs.size > JOB_LOGS_MAX).flatMap(logs => [...logs]
-      .sort((a, b) => b.row.stateAt - a.row.stateAt || b.serial - a.serial).slice(JOB_LOGS_MAX).map(own => {
+      .sort(newestFirst).slice(JOB_LOGS_MAX).map(own => {
         logs.delete(own)
         own.apply({ type: 'forgotten', keepsPlace: false }, now)
         this.forget(own, planOf(own), now)
         return own.id
       }))
+  }
+
+  #keeps(own: OwnTask, plan: SlotPlan): boolean {
+    if (isJob(plan.service)) return this.#keepsOfJob(own, plan)
+    if (!isHistoryAtZero(own, plan)) return isHistory(own, plan)
+    own.retire()
+    return true
   }
 
   /**
@@ -136,9 +157,17 @@ export class OwnTasks {
   }
 }
 
-function isHistory(own: OwnTask, plan: Pick<SlotPlan, 'ended' | 'isWanted'> | undefined): boolean {
+const newestFirst = (a: OwnTask, b: OwnTask): number => b.row.stateAt - a.row.stateAt || b.serial - a.serial
+
+/** Whether no restart, placement, permit or job depends on an ended task. */
+function isOnlyShown({ id, row }: OwnTask, { ended, service }: SlotPlan): boolean {
+  if (isJob(service) || row.ownsSlot === true || !ended.some(task => task.id === id)) return false
+  return [ended[0], lastOf(ended), lastOf(ended.filter(hasBegun))].every(task => task?.id !== id)
+}
+
+function isHistory(own: OwnTask, plan: Pick<SlotPlan, 'ended' | 'isWanted'>): boolean {
   const isWithdrawn = own.row.state === 'shutdown' && !isLaunched(own.state)
-  return !isWithdrawn && plan?.isWanted === true && plan.ended.findIndex(task => task.id === own.id) < HISTORY_TASKS
+  return !isWithdrawn && plan.isWanted && plan.ended.findIndex(task => task.id === own.id) < HISTORY_TASKS
 }
 
 /** As in Docker, the task that the scaling itself has stopped is no part of the history. */

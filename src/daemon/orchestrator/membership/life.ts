@@ -135,6 +135,7 @@ export class ClusterLife implements ClusterLink {
         isManagers: place => isManagers(writerOf(place)) || ownerOfKey(place.key) !== identity.certificate.nodeId },
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
+      hasOldLimits: () => !this.records.facts.allows('largeTables'),
       voidFromMs: node => this.trust.revocations.voidFromMs(node),
       isComplete: () => history.state === 'intact', onStep: ({ type }) => this.replica.follow(type === 'peers'),
       onTls: socket => this.trust.server.accept(socket),

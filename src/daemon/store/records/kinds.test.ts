@@ -22,6 +22,7 @@ for (const [age, ageMs] of [['an hour', 3_600_000], ['a day', TOMBSTONE_MS]] as 
     const rows = Array.from({ length: TOMBSTONES_MAX }, (_, index) => ({
       ...TURNOVER[index % TURNOVER.length],
       key: `node${index % 5}/${index}`,
+      stamp: { ...TURNOVER[0].stamp, counter: index },
     }))
     for (const row of rows) replica.put(row, parts.runMs, parts)
     expireTombstones(parts, true)
