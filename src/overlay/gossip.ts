@@ -155,12 +155,13 @@ export class ClusterNode {
       onCrowd: source => this.#crowded.warn(source, { limit: STREAMS_MAX }) })
     this.#driver = new MeshDriver({
       mesh: this.mesh, transport: this.transport, clock, onNews: news => this.#heard(news),
-      onRound: () => { if (this.tables.isDigestNear(clock.nowMs())) this.#step({ type: 'awake' }) },
+      onRound: () => { if (this.tables.awaitsKeepalives(clock.nowMs())) this.#step({ type: 'awake' }) },
     })
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: parts.tables, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, isComplete: parts.isComplete, voidFromMs: parts.voidFromMs, keepsRows: true,
       order: parts.order, isLagging: () => this.mesh.lag.isLagging(clock.nowMs()),
+      isLossless: () => this.mesh.keepAlive.isLossless(clock.nowMs()),
       failureDetectionMultiplier: parts.failureDetectionMultiplier, hasOldLimits: parts.hasOldLimits,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())

@@ -1,7 +1,7 @@
 // Keep-alives: doubt within a second, seen from both ends, not by replays, and with few messages.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
-import { KeepAlive, type KeepAliveEffect } from './keepalive.ts'
+import { KeepAlive, type KeepAliveEffect, LOSS_MEMORY_MS } from './keepalive.ts'
 import {
   decodeKeepAlive, DOUBTS_MAX, encodeBeat, encodeDoubts, KEEP_ALIVE, type Beat,
 } from './keepalive-message.ts'
@@ -64,6 +64,22 @@ class Wires {
     }
   }
 }
+
+test('a lost keepalive counts as loss for a minute, and a doubt for as long as it lasts', t => {
+  const wires = new Wires(['a', 'b'])
+  const a = wires.members.get('a')!
+  const isLosslessAfter = (ms: number, frozen: string[] = []): boolean => {
+    wires.runFor(ms, new Set(frozen))
+    return a.isLossless(wires.nowMs)
+  }
+  t.deepEqual([isLosslessAfter(2000), isLosslessAfter(2000, ['b']), isLosslessAfter(2000)], [true, false, true])
+  const untilMs = wires.nowMs + KEEP_ALIVE_TIMINGS.intervalMs
+  wires.passes = (_from, _to, nowMs) => nowMs >= untilMs
+  t.deepEqual([isLosslessAfter(1000), isLosslessAfter(LOSS_MEMORY_MS - 1000), isLosslessAfter(1000)], [false, false, true])
+  t.false(isLosslessAfter(2000, ['b']))
+  a.setPeers(wires.nowMs, [])
+  t.true(a.isLossless(wires.nowMs))
+})
 
 test('where all is well nobody is in doubt, and round trips are known', t => {
   const wires = new Wires(['a', 'b', 'c'])

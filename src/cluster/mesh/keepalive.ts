@@ -63,6 +63,8 @@ const ROUNDS_PER_WORD = 3
 const REPORTERS = 4
 /** How far a round may move toward that of the pacer. Three such intervals are still too short for a doubt. */
 const SLEW_MS = 5
+/** How long a lost keepalive shows that datagrams may be lost. */
+export const LOSS_MEMORY_MS = 60_000
 
 export class KeepAlive {
   readonly counters: KeepAliveCounters = zeroCounters(KEEP_ALIVE_COUNTERS)
@@ -75,6 +77,8 @@ export class KeepAlive {
   /** The last of our messages, and of our words on others. */
   #counter = 0
   #word = 0
+  #lossMs = -Infinity
+  #doubts = 0
   #lastRoundMs = -Infinity
   #nextRoundMs: number
   /** The peer whose rounds this member follows. It has a lower name, so there are no cycles. */
@@ -159,6 +163,11 @@ export class KeepAlive {
     return this.#lastRoundMs
   }
 
+  /** No keepalive has been lost lately, and no peer is in doubt. */
+  isLossless(nowMs: number): boolean {
+    return nowMs > this.#lossMs + LOSS_MEMORY_MS && this.#doubts === 0
+  }
+
   /** When the next tick is due. */
   nextMs(): number {
     let nextMs = this.#nextRoundMs
@@ -186,6 +195,7 @@ export class KeepAlive {
   #drop(nowMs: number, peer: KeepAlivePeer): void {
     this.#peers.delete(peer.name)
     if (peer.doubt === null) return
+    this.#doubts -= 1
     const silentMs = nowMs - peer.heardMs
     this.#effects.push({ type: 'doubt', name: peer.name, reason: null, silentMs })
   }
@@ -212,7 +222,9 @@ export class KeepAlive {
     this.counters.beatsIn += 1
     const isPaused = peer.heardMs > -Infinity && nowMs - peer.heardMs > this.#pauseMs
     if (isPaused) peer.steadySinceMs = nowMs
-    this.counters.beatsLost += hearBeat(peer, nowMs, beat, this.#epoch)
+    const lost = hearBeat(peer, nowMs, beat, this.#epoch)
+    this.counters.beatsLost += lost
+    if (lost > 0) this.#lossMs = nowMs
     const isRecent = beat.heardEpoch === this.#epoch && beat.heardCounter > 0
       && this.#counter - beat.heardCounter < SENT_KEPT
     if (isRecent) {
@@ -249,6 +261,7 @@ export class KeepAlive {
   #judge(nowMs: number, peer: KeepAlivePeer): boolean {
     const reason = doubtOf(peer, nowMs, this.#timings)
     if (reason === peer.doubt) return false
+    this.#doubts += Number(reason !== null) - Number(peer.doubt !== null)
     peer.doubt = reason
     const silentMs = nowMs - peer.heardMs
     this.#effects.push({ type: 'doubt', name: peer.name, reason, silentMs })

@@ -28,7 +28,7 @@ export const INCOMPLETE = 0x04
 export const HAS_WATERMARKS = 0x10
 /** The sender lags: see mesh/lag.ts. Releases up to 0.4.0 neither set nor read it. */
 export const LAGGING = 0x20
-/** The writer of these rows sends them to every node. Releases up to 0.4.0 neither set nor read it. */
+/** The writer of these rows sends them to every node, and asks for no relays. Releases up to 0.4.0 neither set nor read it. */
 export const FOR_ALL = 0x40
 
 export type Header = Readonly<{

@@ -13,8 +13,8 @@ const MISSED = { key: 'k', ms: WALL_START_MS, counter: 0, hash: 1 }
 const LATE = 1.1
 
 /** A machine that has met its peers a while ago, and has just asked one of them. */
-function bench(isLagging?: () => boolean): Bench {
-  const a = new Bench('a', { isLagging })
+function bench(isLagging?: () => boolean, isLossless?: () => boolean): Bench {
+  const a = new Bench('a', { isLagging, isLossless })
   a.peers(b, c)
   a.pass(5 * DIGEST_MS)
   a.said()
@@ -48,6 +48,16 @@ for (const [what, body, isDifference] of [
     else t.true(count <= 2, `${count} digests`)
   })
 }
+
+test('without loss, only a difference that brings rows is a reason to ask sooner', t => {
+  const a = bench(undefined, () => true)
+  a.hear(b, encodeRoots([{ table: SPECS, high: 1, low: 1, count: 1 }]))
+  a.pass(LATE * DIGEST_MS)
+  t.true(digests(a) <= 2)
+  a.get(b, [rowOf('b', SPECS, 'k', 'x')])
+  a.pass(LATE * DIGEST_MS)
+  t.true(digests(a) >= HOT_ROUNDS * HOT_PEERS)
+})
 
 /** How many digests it sends in 10 s, in which it sees a difference ten times a second. */
 function digestsWhileDiffering(a: Bench): number {

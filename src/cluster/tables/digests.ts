@@ -159,12 +159,15 @@ export class Digests {
   /** Rows are probably missing here: the next rounds follow each other quickly. */
   hurry(): void {
     this.#fruitlessRounds = 0
+    this.#hotRounds = HOT_ROUNDS
     this.suspect()
   }
 
   /** A peer differs. That may be its rows in transit, or a difference that no repair ends. */
   suspect(): void {
     this.#hasSeenDifference = true
+    // Without loss, this exchange finds what is missing, if anything is.
+    if (this.#hotRounds === 0 && this.#parts.pressure.isQuietAt(this.#parts.nowMs)) return
     this.#hotRounds = Math.min(HOT_ROUNDS, FRUITLESS_ROUNDS_MAX - this.#fruitlessRounds)
     if (this.#hotRounds === 0 || this.#level !== 'calm') return
     this.#parts.timers.soon('digest', this.#parts.nowMs + DIGEST_HOT_MS)

@@ -33,6 +33,8 @@ export type Write = Readonly<{
   value: Uint8Array | null
   /** It repeats a stored row, which may be a tombstone or in the table `epochs`. */
   isRewrite?: true
+  /** No other node needs it at once, and a later write will probably replace it. */
+  mayWait?: true
 }>
 
 export type TablesEvent =
@@ -56,7 +58,7 @@ export type TablesEvent =
   /** Everybody but this node; who is missing here is taken for failed. */
   | Readonly<{ type: 'peers'; peers: readonly Peer[] }>
   | Readonly<{ type: 'tick' }>
-  /** The node is awake for its keepalives, so a digest that is nearly due is sent now. */
+  /** The node is awake for its keepalives, so repeats, and a digest that is nearly due, are sent now. */
   | Readonly<{ type: 'awake' }>
   /** This node leaves for good: all its rows go. Nothing is written afterwards. */
   | Readonly<{ type: 'leave' }>
@@ -163,6 +165,8 @@ export type TablesOptions = Readonly<{
   isComplete?: (() => boolean) | undefined
   /** A node may run a release up to 0.4.0: see OLD_ROWS_MAX and cutTombstones(). Default: false. */
   hasOldLimits?: (() => boolean) | undefined
+  /** See KeepAlive.isLossless(). Default: false. */
+  isLossless?: (() => boolean) | undefined
   /** See mesh/lag.ts. Default: never. */
   isLagging?: (() => boolean) | undefined
   /**

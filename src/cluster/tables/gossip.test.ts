@@ -54,6 +54,25 @@ for (const [level, peers, own, relayed] of UNDER_PRESSURE) {
   })
 }
 
+test('without loss, an own row goes to all peers twice, and with the keepalives if they come first', t => {
+  const { drain, gossiper, timers } = setUp(64, new Pressure(undefined, () => true))
+  gossiper.put(row(), 0, true)
+  t.deepEqual(drain(), { 0: 64, 400: 64 })
+  gossiper.put(row(), 0, true)
+  gossiper.flush(0, null)
+  gossiper.advance(150)
+  t.is(timers.nextMs(), 150)
+})
+
+test('a deferred row waits for the next tick, unless a newer version replaces it', t => {
+  const { drain, gossiper } = setUp(8, new Pressure(undefined, () => true))
+  gossiper.put(row(), 0, true, true)
+  t.deepEqual(drain(), { 0: 0, 400: 8, 800: 8 })
+  gossiper.put(row(), 0, true, true)
+  gossiper.put(row('k', 'newer', 1), 0, true)
+  t.deepEqual(drain(), { 0: 8, 400: 8 })
+})
+
 test('rows that arrive one by one are a flood too, if they arrive quickly', t => {
   for (const [gapMs, level] of [[5, 'flooded'], [50, 'calm']] as const) {
     const pressure = new Pressure()

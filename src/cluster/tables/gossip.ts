@@ -1,6 +1,9 @@
 // Gossip of new rows: at once to some peers, who pass on at once what is new to them, and then again
 // every NEWS_TICK_MS to others, until it was told often enough. What is missed all the same, the
 // digests bring (anti-entropy.ts). Under pressure (pressure.ts) more is left to them.
+//
+// While all is quiet, a writer sends its rows to every node, and once more in the datagrams of its next keepalives, for
+// which the others wake anyway. Nobody passes them on.
 import { pick, type Random32 } from '../../base/prng.ts'
 import { Bodies, DATAGRAM_BODY_OCTETS, encodeRow } from './bodies.ts'
 import { ITEM_OCTETS_MAX } from './codec.ts'
@@ -13,6 +16,8 @@ import type { Timers } from './timers.ts'
 const OWN_NEWS_MAX = 8192
 const RELAYED_NEWS_MAX = 4096
 const NEWS_TICK_MS = 100
+/** While all is quiet, if no keepalives are sent sooner. */
+const QUIET_TICK_MS = 400
 /** Between two flushes while news waits that nobody was told yet. */
 const BACKLOG_TICK_MS = 20
 /** Rows told in one flush. */
@@ -21,8 +26,8 @@ const FLUSH_ROWS_MAX = 512
 const AGAIN_ROWS_MAX = 256
 /** Own news goes at once to everybody when there are no more others than this, else to so many. */
 const OWN_FANOUT = 12
-/** Under pressure it goes to all of up to so many, which costs the cluster far less than their relays. */
-const PRESSED_FANOUT_MAX = 64
+/** Under pressure or without loss it goes to all of up to so many, which costs the cluster far less than their relays. */
+const DIRECT_FANOUT_MAX = 64
 /** Peers that are told again in one tick. */
 const AGAIN_FANOUT = 3
 /** Own news of more octets at once goes over streams, if all others get it and so many streams are enough. */
@@ -77,14 +82,15 @@ export class Gossiper {
 
   /**
    * A row is new here. Alone there is nobody to tell: who comes later asks by its digest.
+   * @param isDeferred it waits for the next tick
    * @returns how many older pieces of news had to be given up
    */
-  put(row: Row, ageMs: number, isOwn: boolean): number {
+  put(row: Row, ageMs: number, isOwn: boolean, isDeferred = false): number {
     if (this.#peers.length === 0) return 0
     const id = rowId(row.table, row.key)
     this.own.delete(id)
     this.relayed.delete(id)
-    return (isOwn ? this.own : this.relayed).put({ id, row, octets: encodeRow(row, ageMs), told: 0 })
+    return (isOwn ? this.own : this.relayed).put({ id, row, octets: encodeRow(row, ageMs), told: 0 }, isDeferred)
   }
 
   /** Somebody told us what we know. */
@@ -99,27 +105,37 @@ export class Gossiper {
     const others = this.#peers.length
     if (!this.#hasNews || others === 0) return
     const own = this.own.some(true, FLUSH_ROWS_MAX)
-    const isCalm = this.#pressure.levelAt(nowMs) === 'calm'
-    const reachesAll = others <= (isCalm ? OWN_FANOUT : PRESSED_FANOUT_MAX)
+    const reachesAll = others <= (this.#pressure.isRedundantAt(nowMs) ? OWN_FANOUT : DIRECT_FANOUT_MAX)
     this.#tell(nowMs, own, true, reachesAll ? others : OWN_FANOUT, null)
     const relayed = this.relayed.some(true, FLUSH_ROWS_MAX - own.length)
     // In a small cluster a writer of any release has sent its rows to every node.
-    const isRelayed = isCalm || others > OWN_FANOUT
+    const isRelayed = this.#pressure.levelAt(nowMs) === 'calm' || others > OWN_FANOUT
     this.#tell(nowMs, relayed, false, isRelayed ? relayFanout(others) : 0, except)
     const isBacklog = own.length + relayed.length >= FLUSH_ROWS_MAX
-    if (this.#hasNews) {
-      this.#timers.soon('news', nowMs + (isBacklog ? BACKLOG_TICK_MS : NEWS_TICK_MS))
-    }
+    if (!this.#hasNews) return
+    const tickMs = this.#isDirect(nowMs) && this.relayed.size === 0 ? QUIET_TICK_MS : NEWS_TICK_MS
+    this.#timers.soon('news', nowMs + (isBacklog ? BACKLOG_TICK_MS : tickMs))
+  }
+
+  awaitsKeepalives(nowMs: number): boolean {
+    return this.own.size > 0 && this.#isDirect(nowMs)
+  }
+
+  /** Keepalives are being sent. */
+  advance(nowMs: number): void {
+    if (this.awaitsKeepalives(nowMs)) this.#timers.soon('news', nowMs)
   }
 
   tick(nowMs: number): void {
     if (this.#peers.length > 0) {
       const level = this.#pressure.levelAt(nowMs)
       const own = this.own.some(false, AGAIN_ROWS_MAX)
-      this.#tell(nowMs, own, true, level === 'lagging' ? 0 : AGAIN_FANOUT, null)
+      const again = level === 'lagging' ? 0 : this.#isDirect(nowMs) ? this.#peers.length : AGAIN_FANOUT
+      this.#tell(nowMs, own, true, again, null)
       const relayed = this.relayed.some(false, AGAIN_ROWS_MAX - own.length)
       this.#tell(nowMs, relayed, false, level === 'calm' ? AGAIN_FANOUT : 0, null)
     }
+    this.own.release()
     this.flush(nowMs, null)
   }
 
@@ -140,6 +156,10 @@ export class Gossiper {
     return this.own.size + this.relayed.size > 0
   }
 
+  #isDirect(nowMs: number): boolean {
+    return this.#peers.length <= DIRECT_FANOUT_MAX && this.#pressure.isQuietAt(nowMs)
+  }
+
   /** @param fanout 0 drops the pieces */
   #tell(nowMs: number, pieces: readonly Piece[], isOwn: boolean, fanout: number,
     except: string | null): void {
@@ -150,12 +170,12 @@ export class Gossiper {
     const bodies = new Bodies(true, isBurst)
     for (const { row, octets } of pieces) bodies.add(row.table, octets)
     const targets = this.choose(fanout, except)
-    const isForAll = isOwn && fanout >= this.#peers.length
+    const isForAll = isOwn && fanout >= this.#peers.length && !this.#pressure.isRedundantAt(nowMs)
     for (const plain of bodies.done()) {
       const body = { ...plain, ...isBurst && { isReliable: true }, ...isForAll && { isForAll } }
       for (const to of targets) this.#post.send(nowMs, to, body)
     }
-    const limit = tellLimit(this.#peers.length, isOwn)
+    const limit = isOwn && this.#isDirect(nowMs) ? 2 * this.#peers.length : tellLimit(this.#peers.length, isOwn)
     for (const piece of pieces) {
       // A stream loses nothing, and the only other one may be who told us: that is enough, then.
       const isEnough = isBurst || piece.octets.length > DATAGRAM_BODY_OCTETS / 2 || targets.length === 0
@@ -169,6 +189,8 @@ class BroadcastQueue {
   /** By rowId(): pieces that nobody was told yet, and pieces in the order in which they are told again. */
   readonly #fresh = new Map<string, Piece>()
   readonly #told = new Map<string, Piece>()
+  /** They become fresh at the next tick. */
+  readonly #deferred = new Map<string, Piece>()
   readonly #sizeMax: number
 
   constructor(sizeMax: number) {
@@ -176,20 +198,27 @@ class BroadcastQueue {
   }
 
   get size(): number {
-    return this.#fresh.size + this.#told.size
+    return this.#fresh.size + this.#told.size + this.#deferred.size
   }
 
   /** @returns how many older pieces had to go */
-  put(piece: Piece): number {
+  put(piece: Piece, isDeferred: boolean): number {
     const isFull = this.size >= this.#sizeMax
-    if (isFull) this.delete((this.#told.size > 0 ? this.#told : this.#fresh).keys().next().value!)
-    this.#fresh.set(piece.id, piece)
+    if (isFull) this.delete([this.#told, this.#deferred, this.#fresh].find(({ size }) => size > 0)!.keys().next().value!)
+    const pieces = isDeferred ? this.#deferred : this.#fresh
+    pieces.set(piece.id, piece)
     return Number(isFull)
   }
 
   delete(id: string): void {
     this.#fresh.delete(id)
     this.#told.delete(id)
+    this.#deferred.delete(id)
+  }
+
+  release(): void {
+    for (const [id, piece] of this.#deferred) this.#fresh.set(id, piece)
+    this.#deferred.clear()
   }
 
   /** Somebody told it to us: so many fewer need to hear it from here. */

@@ -115,6 +115,32 @@ test('a node that lags sends its rows to all of 20 peers, and passes on only row
   }
 })
 
+test('a row is passed on if its writer or its receiver has seen loss', t => {
+  for (const [isWriterLossless, isLossless, relays] of [[true, true, 0], [false, true, 1], [true, false, 1]] as const) {
+    const [a, b] = [acquainted({ isLossless: () => isLossless }),
+      new Bench('b', { isLossless: () => isWriterLossless })]
+    b.peers(peer('a'), peer('c'))
+    for (const one of [a, b]) one.pass(2000)
+    a.sent = []
+    b.write(SPECS, 'k', 'x')
+    a.step({ type: 'message', from: 'b', octets: b.sent.findLast(({ to }) => to === 'a').octets })
+    t.deepEqual([a.text(SPECS, 'k'), a.sent.length], ['x', relays])
+  }
+})
+
+test('the unsigned rows of another node are saved after a second, and other rows after 50 ms', t => {
+  for (const [row, ms] of [[rowOf('b', ENDPOINTS, 'b-id/e', 'x'), 1000], [spec('k'), 50]] as const) {
+    const a = acquainted()
+    a.pass(2000)
+    a.persisted = []
+    a.get(peer('b'), [row])
+    a.pass(ms - 1)
+    t.is(a.persisted.length, 0)
+    a.pass(1)
+    t.like(a.persisted, [{ rows: [{ row: { key: row.key } }] }])
+  }
+})
+
 test('a row from a repair is not passed on', t => {
   const a = acquainted()
   a.pass(1000)

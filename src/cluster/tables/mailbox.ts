@@ -135,8 +135,8 @@ export class Mailbox {
     if (rows.length < item.rows.length && owner !== undefined && !watermarks.hasReport(owner)) {
       this.#antiEntropy.hail(nowMs, from)
     }
-    const isRedundant = (header.flags & FOR_ALL) !== 0 && pressure.levelAt(nowMs) !== 'calm'
-    const isRelayed = isSmall && item.isNews && !isRedundant
+    const hasReachedAll = (header.flags & FOR_ALL) !== 0 && !pressure.isRedundantAt(nowMs)
+    const isRelayed = isSmall && item.isNews && !hasReachedAll
     let accepted = 0
     for (const aged of rows) {
       const verdict = this.#intake.take(aged)
@@ -146,8 +146,9 @@ export class Mailbox {
       if (isRelayed) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
     }
     if (accepted === 0) return
-    if (item.isNews) this.#digests.newsCame(accepted)
-    else this.#digests.differed(from)
+    if (!item.isNews) this.#digests.differed(from)
+    else if (hasReachedAll) pressure.note(nowMs, accepted)
+    else this.#digests.newsCame(accepted)
   }
 
   #compare(from: string, roots: readonly Root[], header: Header): void {

@@ -56,7 +56,7 @@ export class Parts {
     this.wallMs = options.wallMs()
     const meta = options.restored?.meta
     this.#earlierRunMs = meta?.runMs ?? 0
-    this.pressure = new Pressure(options.isLagging)
+    this.pressure = new Pressure(options.isLagging, options.isLossless)
     this.order = new LogOrder(options.order)
     this.replica = new Replica(options.node, options.tables, this.runMs, this.order)
     this.stale = new StaleRows(this.replica, this.counters)

@@ -67,6 +67,7 @@ export class SimNode {
   thread: MainThread | null = null
   /** Of its mesh, if it has one. */
   lag: Lag | undefined
+  isLossless: TablesOptions['isLossless']
 
   constructor(index: number) {
     this.index = index
@@ -151,7 +152,7 @@ export class World {
     node.tables = new Tables({
       name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables, isComplete: node.isComplete,
       random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows, order: this.order,
-      isLagging: () => node.lag?.isLagging(this.nowMs) === true,
+      isLagging: () => node.lag?.isLagging(this.nowMs) === true, isLossless: () => node.isLossless?.() === true,
       ...(meta === null ? {} : { restored: { meta, rows: [...rows.values()] } }),
     }, this.nowMs)
     this.step(node, { type: 'start' })

@@ -25,6 +25,8 @@ import { isAgreed, type Row } from './rows.ts'
 const UPKEEP_MS = 10_000
 /** Rows that came from elsewhere are on disk after so long: others have them, too. */
 const PERSIST_MS = 50
+/** The same for unsigned rows of one node, such as those of tasks. Most are replaced sooner. */
+const PERSIST_UNSIGNED_MS = 1000
 /** Without a change, the running time is written so often. */
 const MARK_MS = 10 * 60_000
 const VOID_KEYS_LOGGED = 20
@@ -117,7 +119,7 @@ export class Tables {
     if (parts.order.takeChange() || this.#hasNewRemoval) this.#findVoidRows()
     this.#hasVoidRows &&= !parts.stale.isEmpty
     if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)
-    return this.#effects(this.#tellOwn())
+    return this.#effects(this.#tellOwn(event.type === 'write' && event.writes.every(({ mayWait }) => mayWait)))
   }
 
   /** When the next tick is due. */
@@ -125,9 +127,9 @@ export class Tables {
     return this.#parts.timers.nextMs()
   }
 
-  /** Whether the event `awake` would send a digest. */
-  isDigestNear(nowMs: number): boolean {
-    return this.#digests.isNear(nowMs)
+  /** Whether the event `awake` would send anything. */
+  awaitsKeepalives(nowMs: number): boolean {
+    return this.#digests.isNear(nowMs) || this.#gossiper.awaitsKeepalives(nowMs)
   }
 
   /** This node's boot epoch. */
@@ -293,7 +295,9 @@ export class Tables {
       case 'settle': return this.#keepStaleRows(event.type === 'trust')
       case 'message': return this.#mailbox.receive(event.from, event.octets, event.waitedMs)
       case 'peers': return this.#setPeers(event.peers)
-      case 'awake': return this.#digests.advance()
+      case 'awake':
+        this.#gossiper.advance(this.#parts.nowMs)
+        return this.#digests.advance()
       case 'tick': return
       case 'leave': return this.#own.leave()
       case 'remove': return this.#own.remove(event.node, event.epoch)
@@ -434,11 +438,12 @@ export class Tables {
   }
 
   /** @returns whether this step has written rows */
-  #tellOwn(): boolean {
+  #tellOwn(mayWait: boolean): boolean {
     const written = this.#own.take()
     if (written.length === 0) return false
     this.#mustPersist = true
-    for (const row of written) this.counters.newsDropped += this.#gossiper.put(row, 0, true)
+    const isDeferred = mayWait && this.#parts.pressure.isQuietAt(this.#parts.nowMs)
+    for (const row of written) this.counters.newsDropped += this.#gossiper.put(row, 0, true, isDeferred)
     this.#gossiper.flush(this.#parts.nowMs, null)
     return true
   }
@@ -447,15 +452,16 @@ export class Tables {
     const { effects, nowMs, replica, timers } = this.#parts
     this.#parts.effects = []
     const all: TablesEffect[] = []
+    const changes = replica.takeChanges()
+    const isUrgent = changes.some(({ new: row }) => row !== null && (row.proof.length > 0 || replica.rankOf(row) !== 'owned'))
     if (this.#mustPersist) all.push({ type: 'persist', change: this.#persist(), hasOwnRows })
-    else if (replica.dirty > 0) timers.soon('persist', nowMs + PERSIST_MS)
+    else if (replica.dirty > 0) timers.soon('persist', nowMs + (isUrgent ? PERSIST_MS : PERSIST_UNSIGNED_MS))
     this.#mustPersist = false
     const { restarts } = this.#membership
     if (restarts.takeChange()) {
       all.push({ type: 'restarting', nodes: new Set(Array.from(restarts.awaited, ({ node }) => node)) })
       this.#presenceChanged()
     }
-    const changes = replica.takeChanges()
     if (changes.length > 0) all.push({ type: 'changed', changes })
     return [...all, ...effects, ...this.#post.take()]
   }

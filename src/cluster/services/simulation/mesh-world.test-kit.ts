@@ -44,6 +44,7 @@ export class MeshWorld extends World {
       const member = this.mesh.add(node.name, node.index + 1, { epoch: node.epoch, meta: metaOf(node) })
       member.transport.thread = node.thread
       node.lag = member.mesh.lag
+      node.isLossless = () => member.mesh.keepAlive.isLossless(this.nowMs)
       this.#members.set(node, member)
     }
     const seeds = [...this.#members.values()].map(({ address }) => address)

@@ -375,7 +375,7 @@ export class Orchestrator {
     forgets.push(...surplus)
     const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
       this.#own.publish(id)
-      const write = this.#reservations.holdsBack(id) ? null : this.#own.write(id, facts.tasks)
+      const write = this.#reservations.holdsBack(id) ? null : this.#own.write(id, facts)
       if (write !== null) this.#due.tasks.mark(id) // to check that the row has changed
       return write ?? []
     })

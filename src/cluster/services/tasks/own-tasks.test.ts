@@ -1,9 +1,10 @@
 // Which service tasks a node keeps across a restart of its daemon.
 import test from 'ava'
+import { WatchedMap } from '../../../base/watched-map.ts'
 import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import { deciderOf } from '../placement/decide.ts'
 import { makeDrainCounters } from './drains.ts'
-import type { TaskFact } from '../facts.ts'
+import { ClusterFacts, type TaskFact } from '../facts.ts'
 import type { LocalEvent, RestoredTask } from '../orders.ts'
 import { HISTORY_TOTAL_MAX } from '../placement/restarts.ts'
 import type { ServiceTaskState } from '../rows.ts'
@@ -81,6 +82,23 @@ function nodeWith(restored: RestoredTask[] = []) {
 }
 
 const container = 'c'
+
+test('only the rows between a claim and its running task may wait, and none of a task with mounts', t => {
+  for (const mounts of [[], [{ type: 'volume', source: 'data', target: '/data' }]]) {
+    const facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
+    facts.services.set('web', serviceOf('web', 1, { mounts }))
+    const tasks = new OwnTasks('n1', [], { nowMs: 0, wallMs: 0 })
+    const { id, node: _, isHidden: __, ...row } = taskOf('web.1@n1', 'assigned')
+    const own = tasks.add(id, row, 0)
+    const events = [{ type: 'listening' }, { type: 'settled' }, { type: 'launched' }, { type: 'running', container }]
+    t.deepEqual(events.map(event => {
+      own.apply(event, { nowMs: 0, wallMs: 0 })
+      const { key, mayWait } = tasks.write(id, facts)!
+      facts.tasks.set(key, own.fact)
+      return mayWait === true
+    }), [false, mounts.length === 0, mounts.length === 0, false])
+  }
+})
 
 test('a task that gets unhealthy is drained, stopped, and counts as failed', t => {
   const node = nodeWith()
@@ -184,7 +202,7 @@ test('the error of a task is truncated to what its row can hold', t => {
     const now = { nowMs: 0, wallMs: 0 }
     const tasks = new OwnTasks('n1', [], now)
     tasks.add(id, row, 0).apply({ type: 'dismissed', error }, now)
-    const value = tasks.write(id, new Map())!.value!
+    const value = tasks.write(id, new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() }))!.value!
     t.true(value.length <= VALUE_OCTETS_MAX && value.length > VALUE_OCTETS_MAX - 6)
     t.true(error.startsWith(JSON.parse(new TextDecoder().decode(value)).error))
   }

@@ -4,7 +4,7 @@ import { WatchedMap } from '../../../base/watched-map.ts'
 import type { Write } from '../../tables/events.ts'
 import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import { lastOf } from '../placement/claims.ts'
-import type { TaskFact } from '../facts.ts'
+import type { ClusterFacts, ServiceFact, TaskFact } from '../facts.ts'
 import { isJob, JOB_LOGS_MAX } from '../jobs.ts'
 import type { Now, RestoredTask } from '../orders.ts'
 import { OwnTask } from './own-task.ts'
@@ -133,8 +133,8 @@ export class OwnTasks {
     return isKept
   }
 
-  /** Publishes a task, and returns what makes its row match; null if it does. @param rows the task table */
-  write(id: string, rows: ReadonlyMap<string, TaskFact>): Write | null {
+  /** Publishes a task, and returns what makes its row match; null if it does. */
+  write(id: string, { services, tasks: rows }: Pick<ClusterFacts, 'services' | 'tasks'>): Write | null {
     this.publish(id)
     const key = taskKey(this.#node, id)
     const own = this.#tasks.get(id)
@@ -143,7 +143,8 @@ export class OwnTasks {
     if (this.#written.has(fact) && rows.has(key)) return null
     this.#written.add(fact)
     const row = withFieldTruncated(own.row, 'error', VALUE_OCTETS_MAX)
-    return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(row)) }
+    const mayWait = isPassing(fact, rows.get(key), services.get(fact.service))
+    return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(row)), ...mayWait && { mayWait } }
   }
 
   /** The claim begins anew: what others took while this node was away is theirs. */
@@ -155,6 +156,13 @@ export class OwnTasks {
     const claimedAt = lives ? Math.max(now.wallMs, row.claimedAt) : row.claimedAt
     this.add(id, { ...row, claimedAt }, now.nowMs, restoredState(task, now))
   }
+}
+
+/** Whether a row only shows that a claim is on its way to running. With mounts, that also shows where data may be. */
+function isPassing(after: TaskFact, before: TaskFact | undefined, service: ServiceFact | undefined): boolean {
+  if (before === undefined || service === undefined || service.spec.task.mounts?.length) return false
+  return ['preparing', 'starting'].includes(after.state)
+    && (['claimedAt', 'desired', 'ownsSlot', 'standby', 'template', 'term'] as const).every(key => after[key] === before[key])
 }
 
 const newestFirst = (a: OwnTask, b: OwnTask): number => b.row.stateAt - a.row.stateAt || b.serial - a.serial
