@@ -101,7 +101,9 @@ export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
     for (const id of globals) setSlots(services.get(id), [node])
   })
   facts.tasks.watch((_, after, before) => {
-    for (const task of [before, after]) if (task !== undefined) setSlots(services.get(task.service), [task.slot])
-    for (const task of [before, after]) if (task !== undefined) followService(task.service)
+    const isSameSlot = before?.service === after?.service && before?.slot === after?.slot
+    const tasks = (isSameSlot ? [after] : [before, after]).filter(task => task !== undefined)
+    for (const task of tasks) setSlots(services.get(task.service), [task.slot])
+    for (const task of tasks) followService(task.service)
   })
 }
