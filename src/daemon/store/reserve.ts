@@ -16,7 +16,7 @@ export function freeBytes(directory: string): number {
   return blocks === 0 ? Infinity : bfree * bsize
 }
 
-/** Does nothing unless the disk has plenty of room. */
+/** Does nothing unless the disk has plenty of free space. */
 export function fillReserve(directory: string): void {
   unlessRefused(() => {
     const missing = RESERVE_BYTES - sizeOf(pathIn(directory))

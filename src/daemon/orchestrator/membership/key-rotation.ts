@@ -217,7 +217,7 @@ export class KeyRotation {
     this.#spread()
   }
 
-  /** The announcement is not sent after a failed sync, so nobody could follow a switch to the new keys. */
+  /** The announcement is not sent after a failed sync, so no node could follow a switch to the new keys. */
   async #untilSaved(): Promise<void> {
     const { closing, cluster, identity } = this.#parts
     while (!closing.aborted) {

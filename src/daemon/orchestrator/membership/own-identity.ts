@@ -91,7 +91,7 @@ export class OwnIdentity {
 
   async #save(): Promise<void> {
     const current = this.#current
-    // Whoever hands out keys must know the removals that they exclude, also after a power failure.
+    // A node that hands out keys must know the removals that they exclude, also after a power failure.
     if (current.ring.epoch !== this.#saved.ring.epoch) await this.#syncRows()
     await saveIdentity(this.#directory, this.#saved, current)
     this.#saved = current
