@@ -85,6 +85,11 @@ export class KeepAlive {
   #pacer: string | undefined
   /** The peers in the order of names, starting after this member. It listens to the last of them. */
   #ring: readonly KeepAlivePeer[] = []
+  /** Rounds and messages visit only these peers, so that their cost does not depend on the size of the cluster. */
+  #listenedTo: readonly KeepAlivePeer[] = []
+  #sentTo: readonly KeepAlivePeer[] = []
+  /** Those that are in doubt, or have been reported. */
+  readonly #questioned = new Set<KeepAlivePeer>()
   #effects: KeepAliveEffect[] = []
 
   constructor({ epoch, isLagging = () => false, name, nowMs, timings }: KeepAliveOptions) {
@@ -114,6 +119,9 @@ export class KeepAlive {
         peer.isListenedTo = listenedTo.has(name)
       }
       this.#ring = ring.map(name => this.#peers.get(name)!)
+      const peers = [...this.#peers.values()]
+      this.#listenedTo = peers.filter(peer => peer.isListenedTo)
+      this.#sentTo = peers.filter(peer => peer.isSentTo || peer.isEnding)
     })
   }
 
@@ -148,7 +156,7 @@ export class KeepAlive {
         this.#nextRoundMs = nowMs + this.#timings.intervalMs
       }
       let isNew = false
-      for (const peer of this.#peers.values()) {
+      for (const peer of new Set([...this.#listenedTo, ...this.#questioned])) {
         if (this.#judge(nowMs, peer) && peer.doubt === 'silent') isNew = true
       }
       // The silence may be this member's own backlog, so it adds no messages for it.
@@ -171,8 +179,8 @@ export class KeepAlive {
   /** When the next tick is due. */
   nextMs(): number {
     let nextMs = this.#nextRoundMs
-    for (const peer of this.#peers.values()) {
-      if (!peer.isListenedTo || peer.heardMs === -Infinity || peer.doubt !== null) continue
+    for (const peer of this.#listenedTo) {
+      if (peer.heardMs === -Infinity || peer.doubt !== null) continue
       nextMs = Math.min(nextMs, peer.heardMs + this.#timings.doubtfulAfterMs)
     }
     return nextMs
@@ -194,6 +202,7 @@ export class KeepAlive {
   /** Who is no member is not in doubt: that would be left over when it comes back. */
   #drop(nowMs: number, peer: KeepAlivePeer): void {
     this.#peers.delete(peer.name)
+    this.#questioned.delete(peer)
     if (peer.doubt === null) return
     this.#doubts -= 1
     const silentMs = nowMs - peer.heardMs
@@ -203,7 +212,7 @@ export class KeepAlive {
   #round(nowMs: number): void {
     this.#counter += 1
     this.#sentMs[this.#counter % SENT_KEPT] = nowMs
-    for (const peer of this.#peers.values()) {
+    for (const peer of this.#sentTo) {
       if (peer.isSentTo || peer.isEnding) this.#beat(nowMs, peer)
       peer.isEnding = false
     }
@@ -246,7 +255,7 @@ export class KeepAlive {
   #takeWord(nowMs: number, peer: KeepAlivePeer, { names }: Doubts): void {
     this.counters.doubtsIn += 1
     const doubted = new Set(names)
-    for (const other of this.#peers.values()) {
+    for (const other of new Set([...names.flatMap(name => this.#peers.get(name) ?? []), ...this.#questioned])) {
       if (doubted.has(other.name)) other.witnesses.set(peer.name, nowMs)
       else other.witnesses.delete(peer.name)
       this.#judge(nowMs, other)
@@ -260,6 +269,8 @@ export class KeepAlive {
   /** True when the answer has changed. */
   #judge(nowMs: number, peer: KeepAlivePeer): boolean {
     const reason = doubtOf(peer, nowMs, this.#timings)
+    if (reason === null && peer.witnesses.size === 0) this.#questioned.delete(peer)
+    else this.#questioned.add(peer)
     if (reason === peer.doubt) return false
     this.#doubts += Number(reason !== null) - Number(peer.doubt !== null)
     peer.doubt = reason

@@ -317,7 +317,12 @@ export class Mesh {
   }
 
   #swim(event: SwimEvent): void {
-    for (const effect of this.swim.step(this.#nowMs, event)) this.#took(effect)
+    const effects = this.swim.step(this.#nowMs, event)
+    for (const effect of effects) this.#took(effect)
+    // Both visit every member, and one step can change them all.
+    if (!effects.some(changesMemberList)) return
+    this.#declarePaths()
+    this.#choosePeers()
   }
 
   #took(effect: SwimEffect): void {
@@ -329,9 +334,7 @@ export class Mesh {
       case 'member':
         this.#effects.push(effect)
         if (effect.change === 'forgotten') this.#sources.delete(effect.member.name)
-        this.#learnHost6(effect.member, effect.member.state === 'alive')
-        this.#declarePaths()
-        return this.#choosePeers()
+        return this.#learnHost6(effect.member, effect.member.state === 'alive')
       case 'contest': {
         this.#learnHost6(effect, true)
         const local = this.#localHostOf(effect.meta)
@@ -442,6 +445,11 @@ export class Mesh {
   #tellRefusal({ count, latest, source }: Said<string>): void {
     this.#effects.push({ type: 'refusal', host: source, reason: latest, count })
   }
+}
+
+/** A suspect is still a member. */
+function changesMemberList(effect: SwimEffect): boolean {
+  return effect.type === 'member' && effect.change !== 'suspected' && effect.change !== 'recovered'
 }
 
 /**

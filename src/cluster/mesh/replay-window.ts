@@ -5,7 +5,8 @@
 export const REPLAY_WINDOW = 1024
 
 export class ReplayWindow {
-  readonly #seen = new Uint8Array(REPLAY_WINDOW)
+  /** Allocated on first use: a large cluster has windows for many peers that never send anything. */
+  #seen: Uint8Array | undefined
   #epoch = -1
   #highest = -1
 
@@ -27,20 +28,21 @@ export class ReplayWindow {
       this.#highest = -1
     }
     if (number <= this.#highest - REPLAY_WINDOW) return false
-    if (number > this.#highest) this.#moveTo(number)
-    else if (this.#seen[number % REPLAY_WINDOW] === 1) return false
-    this.#seen[number % REPLAY_WINDOW] = 1
+    const seen = this.#seen ??= new Uint8Array(REPLAY_WINDOW)
+    if (number > this.#highest) this.#moveTo(seen, number)
+    else if (seen[number % REPLAY_WINDOW] === 1) return false
+    seen[number % REPLAY_WINDOW] = 1
     return true
   }
 
-  #moveTo(number: number): void {
+  #moveTo(seen: Uint8Array, number: number): void {
     const from = (this.#highest + 1) % REPLAY_WINDOW
     const end = number % REPLAY_WINDOW + 1
-    if (number - this.#highest >= REPLAY_WINDOW) this.#seen.fill(0)
-    else if (from < end) this.#seen.fill(0, from, end)
+    if (number - this.#highest >= REPLAY_WINDOW) seen.fill(0)
+    else if (from < end) seen.fill(0, from, end)
     else {
-      this.#seen.fill(0, from)
-      this.#seen.fill(0, 0, end)
+      seen.fill(0, from)
+      seen.fill(0, 0, end)
     }
     this.#highest = number
   }

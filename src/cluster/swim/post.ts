@@ -105,8 +105,9 @@ export class Post {
   }
 
   #take(budgetOctets: number, copies = 1, isFreshOnly = false): Uint8Array[] {
-    const limit = retransmitLimit(this.#context.timings, countMembers(this.#context))
     const { queue } = this.#context
+    if (queue.size === 0) return []
+    const limit = retransmitLimit(this.#context.timings, countMembers(this.#context))
     return queue.take(budgetOctets, COMPOUND_PART_OCTETS, limit, copies, isFreshOnly)
   }
 
