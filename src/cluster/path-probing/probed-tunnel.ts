@@ -13,8 +13,7 @@ export type ProbedTunnel = {
   in: TunnelWay
   /** When the next round of probes to the peer starts. */
   dueMs: number
-  /** When the current round started (-1 for none), its number of attempts, and the time of the last one. */
-  beganMs: number
+  /** The number of attempts in the current round, and the time of the last one. */
   tries: number
   triedMs: number
   /** The number of the newest probe to the peer, and that of the first probe of this round. */
@@ -35,7 +34,7 @@ export type ProbedTunnel = {
 /** @param number no lower than any probe sent to that node since this boot: it may remember them, and rejects replays */
 export function makeProbedTunnel(name: string, nowMs: number, number: number): ProbedTunnel {
   return {
-    name, isKnown: false, out: 'unknown', in: 'unknown', dueMs: nowMs, beganMs: -1, tries: 0,
+    name, isKnown: false, out: 'unknown', in: 'unknown', dueMs: nowMs, tries: 0,
     triedMs: 0, number, first: 0, moved: 0, answered: 0, heardMs: -Infinity, foundMs: -Infinity,
     heard: { epoch: 0, number: 0, bits: 0, from: '' }, told: { epoch: 0, number: 0, bits: 0, from: '' },
   }

@@ -6,6 +6,7 @@
 // has arrived; the path to a completely silent peer is unknown.
 //
 // An open path is rarely probed except on request, so that a capture of port 4789 shows the frames of tasks.
+import { Agenda } from '../../base/agenda.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { zeroCounters } from '../swim/context.ts'
 import {
@@ -83,6 +84,10 @@ export class TunnelProbe {
   readonly #options: TunnelProbeOptions
   readonly #timings: TunnelTimings
   readonly #peers = new Map<string, ProbedTunnel>()
+  /** So that no step visits all peers: when their rounds are due, those in a round, and those with a closed path. */
+  readonly #due = new Agenda()
+  readonly #inRound = new Set<ProbedTunnel>()
+  readonly #closed = new Set<ProbedTunnel>()
   #hurryUntilMs = -Infinity
   /** When the last scheduled round is due, for open and for closed paths. */
   readonly #lastMs = { open: -Infinity, closed: -Infinity }
@@ -97,11 +102,17 @@ export class TunnelProbe {
   setPeers(nowMs: number, names: readonly string[]): TunnelEffect[] {
     return this.#do(nowMs, () => {
       const known = new Set(names.slice(0, TUNNELS_MAX))
-      for (const name of this.#peers.keys()) if (!known.has(name)) this.#peers.delete(name)
+      for (const [name, peer] of this.#peers) {
+        if (known.has(name)) continue
+        this.#peers.delete(name)
+        this.#inRound.delete(peer)
+        this.#closed.delete(peer)
+      }
       let dueMs = nowMs
       for (const name of known) {
         if (this.#peers.has(name)) continue
         this.#peers.set(name, makeProbedTunnel(name, dueMs, this.counts.probesOut))
+        this.#due.markAt(name, dueMs)
         dueMs += NEW_EVERY_MS
       }
     })
@@ -114,8 +125,8 @@ export class TunnelProbe {
       if (peer === undefined) return
       peer.moved = peer.number
       peer.heard.from = ''
-      peer.beganMs = -1
-      peer.dueMs = nowMs
+      this.#inRound.delete(peer)
+      this.#makeDue(nowMs, peer)
     })
   }
 
@@ -126,9 +137,8 @@ export class TunnelProbe {
   /** Probes now, in both directions, the paths that were not checked since `sinceMs`: those of `name`, or all. */
   look(nowMs: number, sinceMs: number, name?: string): TunnelEffect[] {
     return this.#do(nowMs, () => {
-      for (const peer of this.#peers.values()) {
-        if ((name ?? peer.name) !== peer.name) continue
-        if (peer.foundMs < sinceMs) peer.dueMs = nowMs
+      for (const peer of this.#select(name)) {
+        if (peer.foundMs < sinceMs) this.#makeDue(nowMs, peer)
         if (peer.isKnown && peer.heardMs < sinceMs) this.#say(peer, 'call')
       }
     })
@@ -136,7 +146,7 @@ export class TunnelProbe {
 
   /** Whether every peer that supports probes has a result from after `sinceMs`. */
   isFound(sinceMs: number, name?: string): boolean {
-    return [...this.#peers.values()].every(peer => (name ?? peer.name) !== peer.name || !peer.isKnown
+    return this.#select(name).every(peer => !peer.isKnown
       || (peer.foundMs >= sinceMs && (peer.heardMs >= sinceMs || peer.in === 'closed')))
   }
 
@@ -172,8 +182,8 @@ export class TunnelProbe {
       peer.told = toldOf(word)
       if (!peer.isKnown) {
         peer.isKnown = true
-        peer.beganMs = -1
-        peer.dueMs = nowMs
+        this.#inRound.delete(peer)
+        this.#makeDue(nowMs, peer)
       }
       // The peer may have sent this before it learned that one of its probes has just arrived here.
       const isLate = word.way !== 'open' && nowMs - peer.heardMs < this.#timings.tryMs
@@ -182,8 +192,8 @@ export class TunnelProbe {
         this.#effects.push({ type: 'turn', to: from, purpose: 'answer', about: word.about })
       }
       if (word.purpose === 'answer') peer.answered = Math.max(peer.answered, word.about)
-      if (word.purpose === 'call' && nowMs - peer.foundMs >= CALLED_EVERY_MS) peer.dueMs = nowMs
-      if (peer.beganMs >= 0 && this.#hasHeardLook(peer)) this.#end(nowMs, peer, 'open')
+      if (word.purpose === 'call' && nowMs - peer.foundMs >= CALLED_EVERY_MS) this.#makeDue(nowMs, peer)
+      if (this.#inRound.has(peer) && this.#hasHeardLook(peer)) this.#end(nowMs, peer, 'open')
     })
   }
 
@@ -214,10 +224,8 @@ export class TunnelProbe {
 
   /** When `tick` is due. */
   nextMs(): number {
-    let nextMs = Infinity
-    for (const { beganMs, dueMs, triedMs } of this.#peers.values()) {
-      nextMs = Math.min(nextMs, beganMs < 0 ? dueMs : triedMs + this.#timings.tryMs)
-    }
+    let nextMs = this.#peers.size === 0 ? Infinity : this.#due.nextMs
+    for (const { triedMs } of this.#inRound) nextMs = Math.min(nextMs, triedMs + this.#timings.tryMs)
     return nextMs
   }
 
@@ -229,17 +237,30 @@ export class TunnelProbe {
   #do(nowMs: number, work: () => void): TunnelEffect[] {
     this.#effects = []
     work()
-    for (const peer of this.#peers.values()) {
-      if (peer.beganMs < 0 && peer.dueMs <= nowMs) this.#begin(nowMs, peer)
-      else if (peer.beganMs >= 0 && peer.triedMs + this.#timings.tryMs <= nowMs) {
-        this.#goOn(nowMs, peer)
-      }
+    for (const peer of this.#inRound) if (peer.triedMs + this.#timings.tryMs <= nowMs) this.#goOn(nowMs, peer)
+    for (const name of this.#due.take(nowMs)) {
+      const peer = this.#peers.get(name)
+      if (peer === undefined || this.#inRound.has(peer)) continue
+      if (peer.dueMs <= nowMs) this.#begin(nowMs, peer)
+      else this.#due.markAt(name, peer.dueMs)
     }
     return this.#effects
   }
 
+  /** The peer with this name, or all. */
+  #select(name: string | undefined): ProbedTunnel[] {
+    if (name === undefined) return [...this.#peers.values()]
+    const peer = this.#peers.get(name)
+    return peer === undefined ? [] : [peer]
+  }
+
+  #makeDue(nowMs: number, peer: ProbedTunnel): void {
+    peer.dueMs = nowMs
+    this.#due.mark(peer.name)
+  }
+
   #begin(nowMs: number, peer: ProbedTunnel): void {
-    peer.beganMs = nowMs
+    this.#inRound.add(peer)
     peer.tries = 0
     peer.first = peer.number + 1
     this.#try(nowMs, peer)
@@ -270,12 +291,13 @@ export class TunnelProbe {
 
   #end(nowMs: number, peer: ProbedTunnel, way: TunnelWay): void {
     const isNew = way !== peer.out
-    peer.beganMs = -1
+    this.#inRound.delete(peer)
     peer.foundMs = nowMs
     this.#became(nowMs, peer, 'out', way)
     // Earlier probes prove nothing about a peer that may now run an older release.
     if (way === 'unknown') this.#became(nowMs, peer, 'in', way)
     peer.dueMs = this.#nextTurnMs(nowMs, way)
+    this.#due.markAt(peer.name, peer.dueMs)
     if (isNew && peer.isKnown) this.#say(peer, 'news')
   }
 
@@ -283,6 +305,8 @@ export class TunnelProbe {
     const before = peer[direction]
     if (before === way) return
     peer[direction] = way
+    if (peer.out === 'closed') this.#closed.add(peer)
+    else this.#closed.delete(peer)
     this.#tellChange(peer, direction)
     if (way === 'closed' || before === 'closed') this.#hurry(nowMs)
   }
@@ -300,6 +324,7 @@ export class TunnelProbe {
     for (const peer of this.#peers.values()) {
       soonMs += hurryEveryMs
       peer.dueMs = Math.min(peer.dueMs, soonMs)
+      if (!this.#inRound.has(peer)) this.#due.markAt(peer.name, peer.dueMs)
     }
     this.#lastMs.open = soonMs
   }
@@ -308,8 +333,7 @@ export class TunnelProbe {
   #nextTurnMs(nowMs: number, way: TunnelWay): number {
     const { everyMs, hurryEveryMs, openEveryMs, peerEveryMs } = this.#timings
     const kind = way === 'closed' ? 'closed' : 'open'
-    let count = 0
-    for (const { out } of this.#peers.values()) if ((out === 'closed') === (kind === 'closed')) count += 1
+    const count = kind === 'closed' ? this.#closed.size : this.#peers.size - this.#closed.size
     const stepMs = kind === 'open' && nowMs < this.#hurryUntilMs ? hurryEveryMs : everyMs
     const part = pick(this.#options.random, 2001) / 1000 - 1
     const soonestMs = nowMs + (way === 'open' ? openEveryMs : peerEveryMs) * (1 + SPREAD * part)
