@@ -23,6 +23,8 @@ const ANSWERS_PER_SECOND = 50
 export class Membership {
   /** Told when a member that is not gone is claimed to be at another address. */
   onElsewhere: (claim: AliveMessage, held: Member) => void = () => {}
+  /** Called when a member that was unknown or gone is alive. */
+  onJoin: () => void = () => {}
   readonly #context: SwimContext
   readonly #post: Post
   readonly #own: OwnName
@@ -79,13 +81,16 @@ export class Membership {
     }
   }
 
-  /** What another node knows of everybody. */
-  merge(nodes: readonly PushedNode[]): void {
-    const { self } = this.#context
+  /** What another node knows of everybody. @param isQuiet members that were unknown are not announced */
+  merge(nodes: readonly PushedNode[], isQuiet = false): void {
+    const { members, queue, self } = this.#context
     for (const node of nodes) {
       const { incarnation, node: name } = node
-      if (node.state === 'alive') this.alive(claimOfPushed(node), null)
-      else if (node.state === 'left') {
+      if (node.state === 'alive') {
+        const isUnknown = members.get(name) === undefined
+        this.alive(claimOfPushed(node), null)
+        if (isQuiet && isUnknown) queue.delete(name)
+      } else if (node.state === 'left') {
         this.dead({ type: 'dead', incarnation, node: name, from: name }, null)
       } else {
         this.#heardSuspected({ type: 'suspect', incarnation, node: name, from: self.name })
@@ -111,7 +116,10 @@ export class Membership {
       known.stateSinceMs = nowMs
     }
     this.#post.broadcast(known.name, claimOf(known))
-    if (before === 'dead' || before === 'left') return this.#tell('joined', known, 'announced by the node')
+    if (before === 'dead' || before === 'left') {
+      this.onJoin()
+      return this.#tell('joined', known, 'announced by the node')
+    }
     if (before === 'suspect') this.#tell('recovered', known, 'announced by the node')
     if (isChanged) this.#tell('updated', known, 'announced by the node')
   }

@@ -109,6 +109,7 @@ export class Swim {
     this.#own.onGone = () => this.#membership.forgetAll('this node left')
     this.#own.onElsewhere = claim => this.#contests.openOwn(claim)
     this.#membership.onElsewhere = (claim, held) => this.#contests.open(claim, held)
+    this.#membership.onJoin = () => this.#sync.noteJoin()
     this.#contests.onWait = holder => {
       this.#membership.forgetAll("another node has this node's name")
       this.#sync.addSeed(holder)

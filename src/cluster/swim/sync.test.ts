@@ -3,7 +3,7 @@ import test from 'ava'
 import type { PushedNode, StreamMessage } from '../../wire/memberlist/messages.ts'
 import type { SwimEffect } from './events.ts'
 import { EXCHANGES_MAX } from './exchanges.ts'
-import { protocolMismatch } from './sync.ts'
+import { BURST_JOINS, CATCH_UP_MS, protocolMismatch } from './sync.ts'
 import { at, alive, Bench, dead, pushed } from './swim.test-kit.ts'
 
 type Exchange = Extract<SwimEffect, { type: 'exchange' }>
@@ -41,6 +41,35 @@ test('a new member first listens, then says that it is there', t => {
   t.like(bench.effects.find(({ type }) => type === 'joined'), { by: at(2), members: 3 })
   t.true(bench.takeSent().some(({ message, to }) => message.type === 'alive'
     && message.node === 'self' && to === '10.0.0.3:7946'), 'we tell the others ourselves')
+})
+
+/** It has joined a cluster of so many members, and its routine exchange of state is far away. */
+function joined(count: number): Bench {
+  const bench = new Bench([], { random: () => 20_000 })
+  const members = Array.from({ length: count }, (_, n) => pushed(`m${n}`, n + 2, 5, 'alive'))
+  bench.step({ type: 'join', seeds: [at(2)] })
+  answer(bench, calls(bench)[0]!, members)
+  answer(bench, calls(bench)[0]!, members)
+  return bench
+}
+
+test('a new member of a large cluster announces itself, and not the members that it has learned of', t => {
+  const bench = joined(50)
+  bench.runFor(5000, true)
+  t.deepEqual(new Set(bench.takeSent().flatMap(({ message }) => message.type === 'alive' ? message.node : [])), new Set(['self']))
+})
+
+test('after a burst of joins, a member exchanges its state every second until none has joined', t => {
+  const bench = joined(BURST_JOINS + 1)
+  for (const name of ['late', 'late']) {
+    bench.runFor(CATCH_UP_MS, true)
+    const [exchange, ...more] = calls(bench)
+    t.deepEqual(more, [])
+    answer(bench, exchange!, [pushed(name, 100, 5, 'alive')])
+  }
+  const small = joined(BURST_JOINS)
+  for (const one of [bench, small]) one.runFor(5 * CATCH_UP_MS, true)
+  t.deepEqual([calls(bench), calls(small)], [[], []])
 })
 
 const pingFrom = (sourceNode, node = 'self') =>

@@ -21,6 +21,12 @@ export const SEEDS_MAX = 64
 const SEEDS_AT_ONCE = 5
 /** After a failed join the seeds are called again, first after this, then after twice as long. */
 const FIRST_SEED_RETRY_MS = 1000
+/**
+ * A datagram announces about so many members. When more join within CATCH_UP_MS, gossip falls behind. The node then
+ * exchanges its state at that interval, until one passes without a join.
+ */
+export const BURST_JOINS = 10
+export const CATCH_UP_MS = 1000
 
 export class Sync {
   readonly #context: SwimContext
@@ -32,6 +38,9 @@ export class Sync {
   #retryMs = FIRST_SEED_RETRY_MS
   /** Somebody with our name may be alive; we say nothing of ourselves until we know. */
   #isLooking = false
+  /** The joins in the present interval of CATCH_UP_MS, and when that ends. */
+  #joins = 0
+  #joinsUntilMs = -Infinity
 
   constructor(context: SwimContext, exchanges: Exchanges, membership: Membership, own: OwnName,
     contests: Contests) {
@@ -81,6 +90,16 @@ export class Sync {
     if (this.#seeds.length === 0 && this.#context.members.size === 1) this.join([address])
   }
 
+  noteJoin(): void {
+    const { nowMs, timers } = this.#context
+    if (nowMs >= this.#joinsUntilMs && !timers.has('catch-up')) {
+      this.#joins = 0
+      this.#joinsUntilMs = nowMs + CATCH_UP_MS
+    }
+    this.#joins += 1
+    if (this.#joins > BURST_JOINS && !timers.has('catch-up')) this.#catchUpLater()
+  }
+
   /** Somebody who was dead speaks: both sides have to know what the other knows, soon. */
   heardFromTheDead(member: Member): void {
     const { nowMs, timers, timings } = this.#context
@@ -106,7 +125,7 @@ export class Sync {
 
   /** Null, or why nothing was taken. */
   #merge(state: PushPullMessage): string | null {
-    const { counters, members } = this.#context
+    const { counters, members, timers } = this.#context
     const mismatch = protocolMismatch([
       ...state.nodes.map(node => ({ ...node, name: node.node })), ...members.all(),
     ])
@@ -115,7 +134,9 @@ export class Sync {
       return mismatch
     }
     if (state.userState.length > 0) counters.userStatesIgnored += 1
-    this.#membership.merge(state.nodes)
+    // A whole cluster is news only to a newcomer. And during a burst of joins, the other members catch up too.
+    const isQuiet = timers.has('catch-up') || (this.#isAlone() && state.nodes.length > BURST_JOINS + 1)
+    this.#membership.merge(state.nodes, isQuiet)
     return null
   }
 
@@ -132,9 +153,24 @@ export class Sync {
   }
 
   #pushPull(): void {
-    const { members, nowMs, timers, timings } = this.#context
+    const { nowMs, timers, timings } = this.#context
     const intervalMs = pushPullIntervalMs(timings, countMembers(this.#context))
     timers.set('push-pull', nowMs + intervalMs, () => this.#pushPull())
+    this.#exchangeWithAny()
+  }
+
+  #catchUpLater(): void {
+    const { nowMs, timers } = this.#context
+    timers.set('catch-up', nowMs + CATCH_UP_MS, () => {
+      if (this.#joins === 0 || this.#context.phase !== 'member') return
+      this.#joins = 0
+      this.#catchUpLater()
+      this.#exchangeWithAny()
+    })
+  }
+
+  #exchangeWithAny(): void {
+    const { members, timings } = this.#context
     const [member] = members.pick(1, other => other.state === 'alive')
     if (member === undefined) return
     this.#exchange(member.address, false, timings.streamTimeoutMs, () => {})
