@@ -27,6 +27,8 @@ export const DIGEST_LAGGING_MS = 2_000
 const GREETED = 3
 /** A peer that is sending many rows is waited for so long, before another may. */
 const BULK_SILENCE_MS = 1_000
+/** The messages of a full sync follow each other more closely than this. */
+export const FETCH_GAP_MS = 100
 
 /** What a peer's digests have shown since it came up. Busy tables are rarely all equal at once, so each counts alone. */
 export type Match = Readonly<{
@@ -53,6 +55,7 @@ export class Digests {
   #requestedMs = -Infinity
   #bulkFrom = ''
   #bulkUntilMs = -1
+  #fetchedMs = -Infinity
 
   constructor(parts: Parts, antiEntropy: AntiEntropy, gossiper: Gossiper) {
     this.#parts = parts
@@ -149,9 +152,15 @@ export class Digests {
     if (times.size > 0) this.#equalMs.set(peer, times)
   }
 
-  /** Rows came that were missing here. */
-  differed(peer: string): void {
+  /** A full sync is arriving. To answer a difference now would request its remaining rows again. */
+  get isFetching(): boolean {
+    return this.#parts.nowMs < this.#fetchedMs + FETCH_GAP_MS
+  }
+
+  /** Rows came that were missing here. @param isBulk in a large message */
+  differed(peer: string, isBulk = false): void {
     const { nowMs } = this.#parts
+    if (isBulk) this.#fetchedMs = nowMs
     this.hurry()
     if (peer === this.#bulkFrom) this.#bulkUntilMs = nowMs + BULK_SILENCE_MS
   }

@@ -3,9 +3,10 @@ import test from 'ava'
 import { Bodies, encodeRow } from './bodies.ts'
 import { decodeMessage, encodeMessage, FOR_ALL, HAS_WATERMARKS, INCOMPLETE, STEADY, WANTS_BULK } from './codec.ts'
 import { makeCounters } from './counters.ts'
+import { FETCH_GAP_MS } from './digests.ts'
 import { hashText } from './hash.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
-import { OUTDATED_MS } from './mailbox.ts'
+import { OUTDATED_MS, RELAY_MS } from './mailbox.ts'
 import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { Post } from './post.ts'
 import { NO_OCTETS } from './rows.ts'
@@ -141,6 +142,17 @@ test('the unsigned rows of another node are saved after a second, and other rows
   }
 })
 
+test('in a large cluster under pressure, rows that arrive one by one are passed on together', t => {
+  const a = acquainted({ isLagging: () => true })
+  a.peers(peer('b'), ...Array.from({ length: 99 }, (_, n) => peer(`p${n}`)))
+  a.pass(1000)
+  a.sent = []
+  for (const key of ['k1', 'k2', 'k3']) a.get(peer('b'), [spec(key)], 0, true)
+  t.deepEqual(a.sent, [])
+  a.pass(RELAY_MS)
+  t.deepEqual(a.sent.map(({ octets }) => decodeMessage(octets).items[0].rows?.length), Array(7).fill(3))
+})
+
 test('a row from a repair is not passed on', t => {
   const a = acquainted()
   a.pass(1000)
@@ -162,9 +174,19 @@ test('the next digest follows a repair after 200 ms, and gossip after 300', t =>
   }
 })
 
+test('a node answers no difference while a full sync arrives', t => {
+  const a = acquainted()
+  a.get(peer('b'), Array.from({ length: 130 }, (_, n) => spec(`k${n}`)))
+  a.pass(FETCH_GAP_MS - 1)
+  a.sent = []
+  receive(a, 'c', encodeList(SPECS, 0, 2 ** 32 - 1, []))
+  t.deepEqual(a.sent, [])
+})
+
 test('only a peer that asks for a transfer gets all rows at once', t => {
   const a = acquainted()
   a.get(peer('b'), Array.from({ length: 130 }, (_, n) => spec(`k${n}`)))
+  a.pass(FETCH_GAP_MS)
   for (const [flags, count] of [[0, 128], [WANTS_BULK, 130]]) {
     a.sent = []
     receive(a, 'c', encodeList(SPECS, 0, 2 ** 32 - 1, []), flags)

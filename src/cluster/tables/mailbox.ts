@@ -31,6 +31,11 @@ export const OUTDATED_MS = 1000
 /** A peer counts as lagging until its messages have not reported that for so long. */
 const PEER_LAG_MS = 30_000
 
+/** Under pressure, the rows that arrive within this time are passed on together, and not in a datagram each. */
+export const RELAY_MS = 20
+/** In a smaller cluster, writers under pressure reach every node themselves. */
+const UNBATCHED_PEERS_MAX = 64
+
 /** Of the boot that the membership knows, of a later one, or to be dropped. */
 type Standing = 'current' | 'early' | 'replayed'
 
@@ -95,7 +100,14 @@ export class Mailbox {
     }
     if (isCurrent) this.#answer(from, header, items)
     if (isCurrent && items.length === 0) this.#digests.begin(from)
-    this.#gossiper.flush(nowMs, from)
+    this.#relay(from)
+  }
+
+  #relay(from: string): void {
+    const { nowMs, pressure, timers } = this.#parts
+    const isBatched = this.#gossiper.peers.length > UNBATCHED_PEERS_MAX && pressure.levelAt(nowMs) !== 'calm'
+    if (!isBatched) this.#gossiper.flush(nowMs, from)
+    else if (this.#gossiper.relayed.size > 0) timers.soon('news', nowMs + RELAY_MS)
   }
 
   #noteLag(from: string, { flags }: Header): void {
@@ -146,7 +158,7 @@ export class Mailbox {
       if (isRelayed) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
     }
     if (accepted === 0) return
-    if (!item.isNews) this.#digests.differed(from)
+    if (!item.isNews) this.#digests.differed(from, !isSmall)
     else if (hasReachedAll) pressure.note(nowMs, accepted)
     else this.#digests.newsCame(accepted)
   }
@@ -187,7 +199,7 @@ export class Mailbox {
   #answer(from: string, header: Header, items: readonly Item[]): void {
     for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots, header)
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
-    if (rest.length === 0) return
+    if (rest.length === 0 || this.#digests.isFetching) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.
     if (rest.some(({ kind }) => kind === 'sums' || kind === 'list')) this.#digests.suspect()
     this.#antiEntropy.answer(this.#parts.nowMs, from, rest, (header.flags & WANTS_BULK) !== 0,
