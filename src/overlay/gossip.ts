@@ -291,9 +291,8 @@ export class ClusterNode {
     this.#driver.handle({ type: 'meet', address })
   }
 
-  /** Ping all members. */
-  callAll(): void {
-    this.#driver.handle({ type: 'call' })
+  ping(names: readonly string[]): void {
+    this.#driver.handle({ type: 'call', names })
   }
 
   /** Everything of a node that is gone for good goes, up to its boot `epoch`. */

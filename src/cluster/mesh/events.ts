@@ -15,8 +15,8 @@ export type MeshEvent =
   /** All datagrams are read that had come when the effect `read-all` of this `id` asked for it. */
   | Readonly<{ type: 'all-read'; id: number }>
   | Readonly<{ type: 'tick' }>
-  /** Ping all members. */
-  | Readonly<{ type: 'call' }>
+  /** Ping these members. */
+  | Readonly<{ type: 'call'; names: readonly string[] }>
   /** Become a member through these; they replace the seeds that were given before. `behindNat`: some of the seeds. */
   | Readonly<{ type: 'join'; seeds: readonly MeshAddress[]; behindNat?: readonly NatAddress[] }>
   /** Exchange state with this address once. */

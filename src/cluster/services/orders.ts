@@ -88,8 +88,8 @@ export type Orders = Readonly<{
   unheard: ReadonlyMap<string, readonly string[]>
   /** Ended tasks of which nothing needs to be kept any more. */
   forgets: readonly string[]
-  /** Ping all nodes. */
-  isCalling: boolean
+  /** The IDs of the nodes to ping. */
+  calls: readonly string[]
   /** When to step again although nothing has happened; Infinity: not at all. */
   wakeAtMs: number
 }>

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { WatchedMap } from '../../base/watched-map.ts'
 import type { OrchestrationFacts } from './placement/decide.ts'
 import { type DrainCounters, makeDrainCounters } from './tasks/drains.ts'
-import { ClusterFacts } from './facts.ts'
+import { ClusterFacts, type NodeFact } from './facts.ts'
 import { Orchestrator } from './tasks/orchestrator.ts'
 import type { LocalEvent, Now, Orders, RestoredTask, Surroundings } from './orders.ts'
 import { type LeaseRow, type ServiceRow, taskKey } from './rows.ts'
@@ -28,13 +28,19 @@ export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, 
 }
 
 const emptyFacts = (): ClusterFacts => new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
-const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes.length === b.nodes.length
-  && a.nodes.every((one, n) => {
-    const { availability, id, isAlive, isRestarting, labels, role } = b.nodes[n]!
-    return one.id === id && one.role === role && one.isAlive === isAlive && one.isRestarting === isRestarting
-      && one.availability === availability
-      && (one.labels === labels || JSON.stringify(one.labels) === JSON.stringify(labels))
-  })
+const isSameNode = (one: NodeFact, { availability, id, isAlive, isRestarting, labels, role }: NodeFact): boolean =>
+  one.id === id && one.role === role && one.isAlive === isAlive && one.isRestarting === isRestarting
+  && one.availability === availability && (one.labels === labels || JSON.stringify(one.labels) === JSON.stringify(labels))
+const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes === b.nodes
+  || (a.nodes.length === b.nodes.length && a.nodes.every((one, n) => isSameNode(one, b.nodes[n]!)))
+
+export function loadNodes(facts: ClusterFacts, nodes: readonly NodeFact[]): void {
+  load(facts.nodes, nodes.map(node => {
+    const known = facts.nodes.get(node.id)
+    const isKnown = known !== undefined && known.level === node.level && isSameNode(known, node)
+    return [node.id, isKnown ? known : { ...node, contact: undefined }]
+  }))
+}
 
 /**
  * @param facts those to update
@@ -42,9 +48,7 @@ const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes.length === b
  */
 export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snapshot): ClusterFacts {
   const { leases, networks, nodes, onPartition, rollouts, rows, services, tasks, volumes } = snapshot
-  if (before === undefined || !hasSameNodes(before, snapshot)) {
-    load(facts.nodes, nodes.map(node => [node.id, { ...node, contact: undefined }]))
-  }
+  if (before === undefined || !hasSameNodes(before, snapshot)) loadNodes(facts, nodes)
   if (onPartition !== facts.onPartition) facts.settings.set('settings', { onPartition })
   if (rows !== before?.rows) load(facts.rows, rows)
   if (services !== before?.services) load(facts.services, services.map(service => [service.id, service]))
@@ -93,6 +97,11 @@ export class CheckedOrchestrator {
     return this.#machine.isReleased(task)
   }
 
+  /** For a caller that keeps `facts` up to date itself. There is no check. */
+  stepLoaded(now: Now, surroundings: Surroundings, events: readonly LocalEvent[]): Orders {
+    return this.#machine.step(now, { ...surroundings, mayJudge: this.#mayJudge ||= surroundings.mayJudge, timeoutMsOf }, events)
+  }
+
   step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
     const mayJudge = this.#mayJudge ||= snapshot.mayJudge
     const { isFollowed, lag, mustNotClaim, nodes, occupantOf, unlisted } = snapshot
@@ -110,8 +119,8 @@ export class CheckedOrchestrator {
   }
 }
 
-function isIdle({ forgets, isCalling, starts, stops, words, writes }: Orders): boolean {
-  return !isCalling && [forgets, starts, stops, words, writes].every(list => list.length === 0)
+function isIdle({ calls, forgets, starts, stops, words, writes }: Orders): boolean {
+  return [calls, forgets, starts, stops, words, writes].every(list => list.length === 0)
 }
 
 function comparable(orders: Orders) {

@@ -9,6 +9,7 @@ import {
   type TransportHandlers,
 } from '../mesh/transport.ts'
 import { zeroCounters } from '../swim/context.ts'
+import { hashText } from '../tables/hash.ts'
 import { COST_MS, type MainThread } from './processor.test-kit.ts'
 
 /** Parts are of 1: 0.02 loses one datagram in fifty. */
@@ -42,11 +43,16 @@ export interface Translator {
 export class FakeNetwork {
   translator: Translator = { translate: (source, destination) => ({ source, destination }) }
   conditions: NetworkConditions
+  /**
+   * Above 0, hosts read their sockets at this interval. Hundreds of nodes do not fit in the CPU's caches, and are
+   * simulated much faster if each handles many messages in a row.
+   */
+  readEveryMs = 0
   readonly time: FakeClock
   readonly #random: Random32
   readonly #hosts = new Map<string, FakeTransport>()
-  /** Pairs of hosts, with a direction, between which nothing gets through. */
-  readonly #cuts = new Set<string>()
+  /** By sender: the hosts that it does not reach. */
+  readonly #cuts = new Map<string, Set<string>>()
 
   constructor(time: FakeClock, random: Random32, conditions = GOOD_CONDITIONS) {
     this.time = time
@@ -69,7 +75,8 @@ export class FakeNetwork {
 
   /** Nothing gets from `from` to `to` any more; the other direction is left as it is. */
   cut(from: MeshAddress, to: MeshAddress): void {
-    this.#cuts.add(cutKey(from, to))
+    const key = formatMeshAddress(from)
+    this.#cuts.set(key, (this.#cuts.get(key) ?? new Set<string>()).add(formatMeshAddress(to)))
   }
 
   /** Nothing gets from one group to another. */
@@ -90,14 +97,22 @@ export class FakeNetwork {
     return part > 0 && pick(this.#random, IN_PARTS) < part * IN_PARTS
   }
 
+  /** When a host reads what arrives at this time. */
+  readMs(arrivalMs: number, host: string): number {
+    const { readEveryMs } = this
+    // Each host has its own moment.
+    return readEveryMs === 0 ? arrivalMs : Math.ceil(arrivalMs / readEveryMs) * readEveryMs + (hashText(host) >>> 0) / 2 ** 36
+  }
+
   /** When something sent now is there, or null when it gets lost. */
   arrivalMs(from: MeshAddress, to: MeshAddress): number | null {
-    if (this.#cuts.has(cutKey(from, to)) || this.chance(this.conditions.loss)) return null
+    const isCut = this.#cuts.size > 0 && this.#cuts.get(formatMeshAddress(from))?.has(formatMeshAddress(to)) === true
+    if (isCut || this.chance(this.conditions.loss)) return null
     const { delayMinMs, delayMaxMs, reordering } = this.conditions
     const part = pick(this.#random, IN_PARTS) / IN_PARTS
     const delayMs = delayMinMs + (delayMaxMs - delayMinMs) * part
     const times = this.chance(reordering) ? 1 + pick(this.#random, 10) : 1
-    return this.time.nowMs() + delayMs * times
+    return this.readMs(this.time.nowMs() + delayMs * times, to.host)
   }
 
   /** Sends again until it is there; gives up after `deadlineMs` without a word, as TCP does. */
@@ -123,6 +138,8 @@ export class FakeTransport implements MeshTransport {
   #waiting: (() => void)[] | undefined
   /** Null: its work takes no time. */
   thread: MainThread | null = null
+  /** Called for each datagram, and for each message in a connection that was established. */
+  onSend: (bytes: number, isStream: boolean) => void = () => {}
 
   constructor(network: FakeNetwork, address: MeshAddress) {
     this.#network = network
@@ -176,6 +193,7 @@ export class FakeTransport implements MeshTransport {
   send(to: MeshAddress, octets: Uint8Array): void {
     this.counters.datagramsOut += 1
     this.counters.datagramOctetsOut += octets.length
+    this.onSend(octets.length, false)
     this.thread?.charge(COST_MS.send)
     const network = this.#network
     const route = network.translator.translate(this.address, to)
@@ -216,6 +234,7 @@ export class FakeTransport implements MeshTransport {
       network.deliver(to, this.address, retryMs, deadlineMs, run)
     }
     const ask = () => network.deliver(this.address, to, SEGMENT_RETRY_MS, deadlineMs, () => {
+      this.onSend(octets.length, true)
       const host = network.at(to)
       if (host === undefined) return back(() => done(null, 'connection reset'), SEGMENT_RETRY_MS)
       if (!awaitsAnswer) back(() => done(null, ''), SEGMENT_RETRY_MS)
@@ -245,6 +264,7 @@ export class FakeTransport implements MeshTransport {
   answer(id: number, octets: Uint8Array | null): void {
     const answer = this.#asked.get(id)
     this.#asked.delete(id)
+    if (octets !== null) this.onSend(octets.length, true)
     answer?.(octets)
   }
 
@@ -275,8 +295,4 @@ export class FakeTransport implements MeshTransport {
     } else if (this.thread !== null) this.thread[queue](run)
     else run()
   }
-}
-
-function cutKey(from: MeshAddress, to: MeshAddress): string {
-  return `${formatMeshAddress(from)} ${formatMeshAddress(to)}`
 }

@@ -73,6 +73,7 @@ export class SimulatedNode {
   readonly #alarm: FakeAlarm
   readonly #time: FakeClock
   isRunning = true
+  keepsNews = true
 
   constructor(network: FakeNetwork, options: MeshOptions,
     onNews: (node: SimulatedNode, news: MeshNews) => void) {
@@ -84,7 +85,7 @@ export class SimulatedNode {
     this.driver = new MeshDriver({
       mesh: this.mesh, transport: this.transport, clock: network.time, alarm: this.#alarm,
       onNews: news => {
-        this.news.push({ atMs: network.time.nowMs(), news })
+        if (this.keepsNews) this.news.push({ atMs: network.time.nowMs(), news })
         onNews(this, news)
       },
     })

@@ -15,8 +15,8 @@ export type SwimEvent =
   | Readonly<{ type: 'heard'; name: string }>
   /** Keepalives show that it is silent: probe it next. */
   | Readonly<{ type: 'doubt'; name: string }>
-  /** Ping all members. */
-  | Readonly<{ type: 'call' }>
+  /** Ping these members. */
+  | Readonly<{ type: 'call'; names: readonly string[] }>
   /** All datagrams are read that had come when the effect `read-all` of this `id` asked for it. */
   | Readonly<{ type: 'all-read'; id: number }>
   | Readonly<{ type: 'tick' }>

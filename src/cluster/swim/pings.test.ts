@@ -37,7 +37,7 @@ test('urgent probes go to other members that are not gone, one at a time', t => 
   t.deepEqual(sent(), ['ping 3'])
   prober.urge('a')
   t.deepEqual(sent(), ['ping 4', 'suspect 4'])
-  prober.callAll()
+  prober.call(['self', 'unknown', 'a', 'b', 'c'])
   t.deepEqual(sent(), ['ping 3', 'ping 4'])
 })
 

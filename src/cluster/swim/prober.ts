@@ -72,10 +72,12 @@ export class Prober {
     if (this.#probe === undefined && timers.atMs('probe') <= nowMs + withinMs) this.#next()
   }
 
-  /** Pings every member at once. A missing answer has no consequence. */
-  callAll(): void {
+  /** Pings these members at once. A missing answer has no consequence. */
+  call(names: readonly string[]): void {
     const { members, self, timings } = this.#context
-    for (const member of members.others(other => !isGone(other))) {
+    for (const name of names) {
+      const member = members.get(name)
+      if (member === undefined || member === self || isGone(member)) continue
       const number = this.#pings.open(timings.probeIntervalMs, { onAck: () => {} })
       this.#post.send(member.address, pingOf(self, member.name, number))
     }

@@ -151,7 +151,7 @@ export class Swim {
       case 'exchanged': return this.#exchanges.exchanged(event.id, event.message, event.reason)
       case 'heard': return this.#heard(this.#context.members.get(event.name))
       case 'doubt': return this.#prober.urge(event.name)
-      case 'call': return this.#prober.callAll()
+      case 'call': return this.#prober.call(event.names)
       case 'all-read': return this.#backlog.read(event.id)
       case 'tick': return
       case 'awake': return this.#prober.advance(event.nextInMs)

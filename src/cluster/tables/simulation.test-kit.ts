@@ -110,6 +110,10 @@ export class World {
     return this.#time.nowMs()
   }
 
+  nodeOf(id: string): SimNode {
+    return this.nodes[Number.parseInt(id.slice(2), 36)]!
+  }
+
   wallMs(node: SimNode): number {
     return WALL_START_MS + this.nowMs + node.aheadMs
   }
@@ -207,8 +211,13 @@ export class World {
     for (let i = 0; i < copies; i += 1) {
       const lateMs = pick(this.random, 1000) < latePerMille ? pick(this.random, 50) : 0
       const delayMs = this.delayMs() * (isReliable ? 3 : 1) + lateMs
-      this.at(this.nowMs + delayMs, () => this.#deliver(from, to, octets, isReliable))
+      this.at(this.readMs(this.nowMs + delayMs, to), () => this.#deliver(from, to, octets, isReliable))
     }
+  }
+
+  /** When a node reads what arrives at this time. */
+  protected readMs(arrivalMs: number, _node: SimNode): number {
+    return arrivalMs
   }
 
   delayMs(): number {

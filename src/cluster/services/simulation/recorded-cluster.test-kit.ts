@@ -26,6 +26,8 @@ export type ClusterOptions = Readonly<{
   hasVolumeTable?: boolean
   /** Each step is compared with a recomputation from scratch. */
   isChecked?: boolean
+  /** See ServiceHost. */
+  isIncremental?: boolean
 }>
 
 export type Backup = Readonly<{ atMs: number; disk: SimNode['disk'] }>
@@ -56,6 +58,7 @@ export class RecordedCluster implements History {
     for (const node of world.nodes) {
       const host = new ServiceHost(world, node, this.hosts, node.index < 3)
       host.isChecked = isChecked
+      host.isIncremental = options.isIncremental === true
       this.#watch(host)
       this.hosts.push(host)
     }
@@ -176,7 +179,7 @@ export class RecordedCluster implements History {
 
   #watch(host: ServiceHost): void {
     const { world } = this
-    host.onCall = () => world.call(host.node)
+    host.onCall = ids => world.call(host.node, ids)
     host.onStart = ({ begunMs: startMs, generation, id, orderedMs, service, slot }, newVolumes) => {
       const isJob = host.facts.services.find(one => one.id === service)?.spec.task.job !== undefined
       if (!/^\d+$/.test(slot)) return

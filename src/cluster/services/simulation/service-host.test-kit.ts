@@ -1,6 +1,7 @@
 // A node of a simulated cluster that runs services: tables, the orchestrator, and processes that
 // are not there. What the daemon does in services/agent.ts is done here in virtual time.
 import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
+import type { WatchedMap } from '../../../base/watched-map.ts'
 import { COST_MS } from '../../simulation/processor.test-kit.ts'
 import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
@@ -20,7 +21,7 @@ import { slotKey } from '../placement/vacancies.ts'
 import { volumeNamesOf } from '../placement/volume-names.ts'
 import { TABLE_VOLUME, volumeFactOf, volumeKey, type VolumeRow } from '../volume-rows.ts'
 import { SimulatedAllocator } from './service-leases.test-kit.ts'
-import { CheckedOrchestrator, type Snapshot } from '../snapshots.test-kit.ts'
+import { CheckedOrchestrator, factsOf, loadNodes, type Snapshot } from '../snapshots.test-kit.ts'
 
 export const NETWORK = 'net'
 const NETWORKS = new Map([[NETWORK, { name: NETWORK }]])
@@ -62,17 +63,21 @@ const LABELS = OLD_LABELS.map(labels => ({ ...labels, ...OWN_LABELS }))
 const decoded = new WeakMap<Uint8Array, unknown>()
 /** By their text: every node decodes the same rows. */
 const recent = new Map<string, unknown>()
-const RECENT_MAX = 256
+const RECENT_MAX = 4096
 const utf8 = new TextDecoder()
 
 export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
   if (value === undefined) {
-    const text = utf8.decode(octets)
-    value = recent.get(text) ?? parse(text)
+    value = decodeNew(octets)
     decoded.set(octets, value)
   }
   return value as T
+}
+
+function decodeNew(octets: Uint8Array): unknown {
+  const text = utf8.decode(octets)
+  return recent.get(text) ?? parse(text)
 }
 
 function parse(text: string): unknown {
@@ -109,13 +114,15 @@ export class ServiceHost {
   onStart: (task: LocalTask, newVolumes: readonly string[]) => void = () => {}
   /** The process of a task is gone. */
   onEnd: (task: LocalTask) => void = () => {}
-  onCall: () => void = () => {}
+  onCall: (nodes: readonly string[]) => void = () => {}
   onWrite: (writes: readonly Write[]) => void = () => {}
   /** How long it takes to get the image of a task. */
   pullMs: (order: StartOrder) => number = () => 0
   bootedMs = 0
   /** Each step is compared with a recomputation from scratch. */
   isChecked = true
+  /** A step loads only what has changed, as the daemon does, and is not checked. It cannot be old or remove nodes. */
+  isIncremental = false
   /** It takes everybody for present who was not called dead, as versions before 0.2 do. */
   isOld = false
   /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
@@ -138,6 +145,10 @@ export class ServiceHost {
   #machine: CheckedOrchestrator | null = null
   #allocator: SimulatedAllocator | null = null
   #events: LocalEvent[] = []
+  /** The last snapshot that an incremental host has loaded, and the changes since. */
+  #loaded: Snapshot | undefined
+  #unloaded: Pick<Change, 'key' | 'table'>[] = []
+  #loadedPeers: SimNode['peers'] | undefined
   #wakeMs = Infinity
   #life = 0
 
@@ -174,6 +185,7 @@ export class ServiceHost {
     this.#allocator = this.isManager ? new SimulatedAllocator(node.id, this.#machine.facts) : null
     this.#world.start(node)
     this.#facts.clear()
+    this.#loaded = undefined
     for (const name of node.tables!.tableNames().filter(one => USED_TABLES.includes(one))) {
       this.#tables.set(name, new Map([...node.tables!.allRows(name)]
         .filter(({ row }) => row.value !== null)
@@ -215,10 +227,12 @@ export class ServiceHost {
   }
 
   changed(changes: readonly Change[]): void {
+    if (this.isIncremental) this.#unloaded.push(...changes)
+    if (changes.length === 0) this.#loadedPeers = undefined
     for (const { table, key, new: row, isShown } of changes) {
       this.#outdated(table)
       if (row === null || row.value === null) this.#tables.get(table)?.delete(key)
-      else this.#tables.get(table)?.set(key, { value: decode(row.value), isShown })
+      else this.#tables.get(table)?.set(key, { value: decodeNew(row.value), isShown })
     }
     this.#wake(this.#world.nowMs + GATHER_MS)
   }
@@ -245,13 +259,17 @@ export class ServiceHost {
     this.#tell({ type: 'ended', task: task.id, exitCode })
   }
 
-  get facts(): Snapshot {
-    const services = this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
+  get #services(): ServiceFact[] {
+    return this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
       .map(([id, { spec: written, version, generation, spreads, slots, kept }]): ServiceFact => {
         const spec = !this.isStoppingFirst ? written
           : { ...written, update: { ...written.update, order: 'stop-first' as const } }
         return { id, spec, version, generation, spreads, slots, kept }
       }))
+  }
+
+  get facts(): Snapshot {
+    const services = this.#services
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row))
       .filter(task => !task.isHidden || !this.#hosts.some(({ isRemoved, node }) => isRemoved && node.id === task.node)))
@@ -261,7 +279,7 @@ export class ServiceHost {
       rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
       volumes: this.#made('volumes', TABLE_VOLUME, rows =>
         new Map([...rows].map(([key, { value }]) => [key, volumeFactOf(key, value as VolumeRow)]))),
-      onPartition: this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition,
+      onPartition: this.#onPartition,
       lag: this.node.lag?.stateAt(this.#world.nowMs),
       networks: NETWORKS, mayJudge, isFollowed: true, mustNotClaim: this.mustNotClaim &&= !mayJudge,
       unlisted: () => this.#hosts.filter(({ isRemoved, node }) => !isRemoved && this.node.peers.has(node.name)
@@ -289,6 +307,10 @@ export class ServiceHost {
     for (const [what, fact] of this.#facts) if (fact.table === table) this.#facts.delete(what)
   }
 
+  get #onPartition(): PartitionRule | undefined {
+    return this.rows<{ onPartition: PartitionRule }>(TABLE_SETTINGS).get('settings')?.onPartition
+  }
+
   #nodes(): NodeFact[] {
     const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
     const tables = this.node.tables!
@@ -301,7 +323,7 @@ export class ServiceHost {
       ...restarts.has(node.id) && { isRestarting: true },
       availability: specs.get(node.id)?.availability ?? 'active',
       level: isOld || isStoppingFirst ? 2 : FEATURE_LEVEL, labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
-      ...this.#contact(node),
+      ...!this.isIncremental && this.#contact(node),
     }))
   }
 
@@ -340,21 +362,52 @@ export class ServiceHost {
       .map(key => rowWrite(TABLE_VOLUME, key, own.get(key) ?? null)))
   }
 
+  /** Returns a snapshot whose nodes and tasks are outdated: only the machine's facts have the current ones. */
+  #loadChanges(): Snapshot {
+    const { facts } = this.#machine!
+    const changes = this.#unloaded.splice(0)
+    const before = this.#loaded?.mayJudge === true ? this.#loaded : undefined
+    if (before === undefined) {
+      const whole = this.facts
+      factsOf(whole, facts, this.#loaded)
+      return this.#loaded = whole
+    }
+    for (const { key, table } of changes) {
+      const row = this.#tables.get(table)?.get(key)
+      if (table === TABLE_TASK) facts.tasks.put(key, row && taskFactOf(key, row))
+      else if (table === TABLE_LEASE) (facts.leases as WatchedMap<unknown>).put(key, row?.value)
+      else if (table === TABLE_NODE || table === TABLE_NODE_SPEC) this.#loadedPeers = undefined
+    }
+    if (this.#loadedPeers !== this.node.peers) loadNodes(facts, this.#nodes())
+    this.#loadedPeers = this.node.peers
+    const after = { ...before, services: this.#services, rows: this.rows<ServiceRow>(TABLE_SERVICE),
+      rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), onPartition: this.#onPartition }
+    factsOf(after, facts, before)
+    this.#loaded = after
+    return { ...after, leases: facts.leases }
+  }
+
+  #stepLoaded({ isFollowed, mayJudge, mustNotClaim, occupantOf, unlisted }: Snapshot, events: readonly LocalEvent[]): Orders {
+    const contact = (id: string) => this.#world.contact(this.node, this.#world.nodeOf(id))
+    const lag = this.node.lag?.stateAt(this.#world.nowMs)
+    return this.#machine!.stepLoaded(this.#now(), { contact, isFollowed, lag, mayJudge, mustNotClaim, occupantOf, unlisted }, events)
+  }
+
   #step(): void {
     this.node.thread?.charge(COST_MS.pass)
     this.#publishVolumes()
     const events = this.#events
     this.#events = []
-    const { facts } = this
-    const orders = this.#machine!.step(this.#now(), facts, events)
+    const facts = this.isIncremental ? this.#loadChanges() : this.facts
+    const orders = this.isIncremental ? this.#stepLoaded(facts, events) : this.#machine!.step(this.#now(), facts, events)
     this.write(...orders.writes)
     this.#obey(orders)
     this.write(...this.#allocator?.step(facts, this.isChecked) ?? [])
     this.#wake(Math.max(orders.wakeAtMs, this.#world.nowMs + 0.01))
   }
 
-  #obey({ words, starts, stops, unheard, forgets, isCalling }: Orders): void {
-    if (isCalling) this.onCall()
+  #obey({ words, starts, stops, unheard, forgets, calls }: Orders): void {
+    if (calls.length > 0) this.onCall(calls)
     for (const { to, octets } of words) {
       const other = this.#hosts.find(({ node }) => node.id === to)
       if (other !== undefined) this.#world.send(this.node, other.node, octets, false)

@@ -4,14 +4,13 @@ import type { Majority } from '../placement/majority.ts'
 import { keeperOf, needsMajority } from '../placement/minority.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import type { OwnTask } from './own-task.ts'
+import { RollCall } from './roll-call.ts'
 import type { Step, TaskAgenda } from './step.ts'
 
 /** How often a waiting task is checked, because hearing from a node changes no row. */
 const POLL_MS = 25
 /** Nodes that were heard longer than this before a task was ready to start do not count. */
 const FRESH_MS = 1000
-/** How often all nodes are pinged, which is quicker than their keepalives and reaches those that send none. */
-const CALL_MS = 500
 const WITHDRAWN = 'node lost contact with the majority of nodes before the task started'
 
 export class MajorityGate {
@@ -23,11 +22,9 @@ export class MajorityGate {
   #waiting = new Map<OwnTask, number>()
   #waited = new Map<OwnTask, number>()
   #steppedMs = -Infinity
-  #calledMs = -Infinity
   /** When a claim was last refused. */
   refusedMs = -Infinity
-  /** All nodes are to be pinged. */
-  isCalling = false
+  readonly rollCall = new RollCall()
 
   constructor(node: string, due: TaskAgenda) {
     this.#node = node
@@ -41,7 +38,6 @@ export class MajorityGate {
     this.#waited = nowMs - this.#steppedMs > FRESH_MS ? new Map() : this.#waiting
     this.#waiting = new Map()
     this.#steppedMs = nowMs
-    this.isCalling = false
   }
 
   mayClaim(step: Step, plan: SlotPlan): boolean {
@@ -52,8 +48,9 @@ export class MajorityGate {
 
   /** Must be called for each claim. @param plan of its slot before the claim */
   add(step: Step, own: OwnTask, plan: SlotPlan): void {
-    if (keeperOf(plan) === this.#node) this.#exempt.add(own)
-    else if (neededMajority(step) !== null) this.#call(step.now.nowMs)
+    if (keeperOf(plan) === this.#node) return void this.#exempt.add(own)
+    const majority = neededMajority(step)
+    if (majority !== null) this.rollCall.request(majority, step.now.nowMs)
   }
 
   /** For a task that has everything else. Without a majority it is withdrawn, so that another node can have the slot. */
@@ -69,14 +66,8 @@ export class MajorityGate {
     if (majority.isHeardSince(sinceMs)) return true
     this.#waiting.set(own, sinceMs)
     this.#due.markAt(own.id, now.nowMs + POLL_MS)
-    this.#call(now.nowMs)
+    this.rollCall.request(majority, sinceMs)
     return false
-  }
-
-  #call(nowMs: number): void {
-    if (nowMs < this.#calledMs + CALL_MS) return
-    this.#calledMs = nowMs
-    this.isCalling = true
   }
 }
 

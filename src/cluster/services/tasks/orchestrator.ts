@@ -206,7 +206,7 @@ export class Orchestrator {
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
     words.push(...this.#permits.takeWords(step), ...this.#reservations.takeWords())
     return { ...orders, writes: [...orders.writes, ...managed], words,
-      isCalling: this.#terms.isCalling || this.#gate.isCalling,
+      calls: [...new Set([...this.#terms.rollCall.take(nowMs), ...this.#gate.rollCall.take(nowMs)])],
       wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }
   }
 
@@ -349,7 +349,7 @@ export class Orchestrator {
   }
 
   /** Takes own tasks as far as they can go. @param ids may include those of rows without a task */
-  #advanceAll(step: Step, ids: ReadonlySet<string>): Omit<Orders, 'isCalling' | 'wakeAtMs' | 'words'> {
+  #advanceAll(step: Step, ids: ReadonlySet<string>): Omit<Orders, 'calls' | 'wakeAtMs' | 'words'> {
     const { facts, majority, now } = step
     const starts: StartOrder[] = []
     const stops = new Map<string, readonly string[]>()

@@ -6,6 +6,7 @@ import { compareAge } from '../placement/claims.ts'
 import type { TaskFact } from '../facts.ts'
 import type { Majority } from '../placement/majority.ts'
 import type { OwnTask } from './own-task.ts'
+import { RollCall } from './roll-call.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 
 /** How long the replacement for an unreachable task waits for a majority before it starts anyway. */
@@ -14,8 +15,6 @@ const PROOF_WAIT_MS = 7000
 const PROOF_LOOK_MS = 100
 /** How often a minority checks whether it still is one, because hearing from other nodes changes no row. */
 export const APART_LOOK_MS = 1000
-/** How often nodes that send no keep-alives are pinged. */
-const CALL_EVERY_MS = 500
 /** A node that has been back for longer has no claims left from the time of its absence. */
 const RETURN_MS = 10_000
 
@@ -33,14 +32,12 @@ type Term = {
 
 export class Terms {
   readonly #terms = new WeakMap<OwnTask, Term>()
-  #calledMs = -Infinity
   /** Nodes that were absent while this one had a majority, each with the time of its return, or Infinity until then. */
   readonly #away = new Map<string, number>()
   /** Ids of own tasks that wait to hear from a majority, and of those that wait until one is even seen. */
   readonly #onTrial = new Set<string>()
   readonly #inMinority = new Set<string>()
-  /** All nodes are to be pinged. */
-  isCalling = false
+  readonly rollCall = new RollCall()
 
   /** Must be called for each task that is claimed or adopted. */
   add(task: OwnTask, isApart: boolean): void {
@@ -76,7 +73,6 @@ export class Terms {
    * Starts a step. Returns the IDs of this node's tasks that must be given to step() even if their slots are unchanged.
    */
   begin(majority: Majority, isAnyAway: boolean, nowMs: number): string[] {
-    this.isCalling = false
     if (isAnyAway || this.#away.size > 0) this.#follow(majority, nowMs)
     const waiting = this.#inMinority.size > 0 && majority.isSeen ? [this.#onTrial, this.#inMinority] : [this.#onTrial]
     const ids = waiting.flatMap(set => [...set])
@@ -119,10 +115,7 @@ export class Terms {
       task.raiseTerm(Math.max(task.row.term, ...rivals.map(rival => rival.term)) + 1)
       term.isApart = false
       term.trialMs = null
-    } else if (nowMs >= this.#calledMs + CALL_EVERY_MS) {
-      this.#calledMs = nowMs
-      this.isCalling = true
-    }
+    } else this.rollCall.request(majority, term.trialMs)
   }
 }
 

@@ -415,8 +415,8 @@ export class ClusterLife implements ClusterLink {
     return this.node.tables.laggingPeers()
   }
 
-  callAll(): void {
-    this.node.callAll()
+  ping(nodeIds: readonly string[]): void {
+    this.node.ping(nodeIds.flatMap(id => this.records.nodes.get(id)?.name ?? []))
   }
 
   /** @throws ConflictError on a worker, and once this node has announced that it leaves: its writes are dropped */

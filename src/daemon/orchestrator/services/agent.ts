@@ -152,7 +152,7 @@ export class ServiceAgent {
       const orders = machine.step(this.#now(), this.#surroundings(link), events)
       if (orders.writes.length > 0) link.write(orders.writes)
       for (const { to, octets } of orders.words) link.send(to, octets)
-      if (orders.isCalling) link.callAll()
+      if (orders.calls.length > 0) link.ping(orders.calls)
       for (const order of orders.starts) void this.#start(order, link)
       this.#release([...this.#standby.keys()].filter(id => !machine.isLive(id) || machine.isReleased(id)))
       for (const id of orders.stops) void this.#stop(id)

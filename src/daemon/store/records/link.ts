@@ -86,8 +86,8 @@ export interface ClusterLink {
   onMessage(tag: number, handler: (from: string | null, bytes: Uint8Array) => void): void
   /** How well this node hears that of this id; null when it has not met it. */
   contact(nodeId: string): Contact | null
-  /** Ping all nodes. */
-  callAll(): void
+  /** Their replies show in contact(). */
+  ping(nodeIds: readonly string[]): void
   /** @throws ConflictError on a worker; @param what what only managers do: "create networks" */
   checkManager(what: string): void
   /** For work that precedes a change(), such as a pull. @throws StorageError when rows that are written now would not outlive a restart */
