@@ -1,4 +1,4 @@
-// What one node of an idle cluster sends to probe its paths and tunnels, and to answer the probes of the others.
+// What one node of an idle cluster sends to probe its paths and tunnels, and to respond to the probes of the others.
 import { makeAlarm } from '../../base/alarm.ts'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom } from '../../base/prng.ts'
@@ -22,7 +22,7 @@ export function pathProbeBytesPerSecond(nodes: number): number {
   let bytes = 0
   const step = (event: PathProbeEvent): void => {
     for (const { sequence, sizeOctets } of probe.step(clock.nowMs(), event)) {
-      // Its kernel answers as many requests as it sends.
+      // Its kernel responds to as many requests as it sends.
       if (clock.nowMs() >= WARM_UP_MS) bytes += 2 * (ETHERNET_BYTES + sizeOctets)
       clock.after(1, () => step({ type: 'answer', answer: { type: 'reply', sequence, rttMs: 1 } }))
     }

@@ -152,7 +152,7 @@ export class Digests {
     if (times.size > 0) this.#equalMs.set(peer, times)
   }
 
-  /** A full sync is arriving. To answer a difference now would request its remaining rows again. */
+  /** A full sync is arriving. To respond to a difference now would request its remaining rows again. */
   get isFetching(): boolean {
     return this.#parts.nowMs < this.#fetchedMs + FETCH_GAP_MS
   }

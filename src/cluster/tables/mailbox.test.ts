@@ -174,7 +174,7 @@ test('the next digest follows a repair after 200 ms, and gossip after 300', t =>
   }
 })
 
-test('a node answers no difference while a full sync arrives', t => {
+test('a node responds to no difference while a full sync arrives', t => {
   const a = acquainted()
   a.get(peer('b'), Array.from({ length: 130 }, (_, n) => spec(`k${n}`)))
   a.pass(FETCH_GAP_MS - 1)

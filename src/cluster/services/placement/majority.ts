@@ -22,7 +22,7 @@ export const SAMPLE_SPARES = 4
 export function repliesNeeded(nodes: number, pool: number): number {
   const othersInMinority = Math.floor(nodes / 2) - 1
   let needed = 0
-  // The chance that so many given nodes are all in the minority, times the ways to choose them from the sample.
+  // The chance that so many given nodes are all in the minority, times the number of such sets in the sample.
   for (let risk = 1; risk > SAMPLE_RISK && needed < pool; needed += 1) {
     risk *= (othersInMinority - needed) / (pool - needed) * (needed + 1 + SAMPLE_SPARES) / (needed + 1)
   }
