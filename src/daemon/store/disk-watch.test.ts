@@ -20,6 +20,7 @@ function setUp(t: ExecutionContext) {
     probe: () => disk.refusal === null ? sync() : Promise.reject(disk.refusal),
     onChange: problem => changes.push(problem?.fault ?? 'works') })
   t.teardown(() => {
+    syncs.background = () => null
     watch.close()
     rmSync(directory, { recursive: true })
   })
