@@ -99,6 +99,10 @@ test('a peer knows that a node lags, until its messages have not shown that for 
   t.deepEqual(laggingAfter(3000), ['b'])
   isLagging = false
   t.deepEqual([laggingAfter(29_000), laggingAfter(2000)], [['b'], []])
+  isLagging = true
+  t.deepEqual(laggingAfter(3000), ['b'])
+  a.pass(31_000)
+  t.deepEqual(a.tables.laggingPeers(), [], 'also if no further message arrives')
 })
 
 test('a node that lags sends its rows to all of 20 peers, and passes on only rows whose writer has not done that', t => {

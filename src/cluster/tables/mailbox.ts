@@ -63,7 +63,7 @@ export class Mailbox {
   }
 
   get laggingPeers(): string[] {
-    return [...this.#laggedMs.keys()]
+    return [...this.#laggedMs].filter(([, atMs]) => this.#parts.nowMs - atMs <= PEER_LAG_MS).map(([name]) => name)
   }
 
   /** @param sender null when only the message itself can tell: it came over a stream */
@@ -111,11 +111,9 @@ export class Mailbox {
   }
 
   #noteLag(from: string, { flags }: Header): void {
-    const { nowMs } = this.#parts
-    if ((flags & LAGGING) !== 0) {
-      if (!this.#laggedMs.has(from)) forgetOldest(this.#laggedMs, WINDOWS_MAX)
-      this.#laggedMs.set(from, nowMs)
-    } else if (nowMs - (this.#laggedMs.get(from) ?? nowMs) > PEER_LAG_MS) this.#laggedMs.delete(from)
+    if ((flags & LAGGING) === 0) return
+    if (!this.#laggedMs.has(from)) forgetOldest(this.#laggedMs, WINDOWS_MAX)
+    this.#laggedMs.set(from, this.#parts.nowMs)
   }
 
   /**
