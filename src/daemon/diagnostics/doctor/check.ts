@@ -54,6 +54,10 @@ export const SUBJECTS = { findings: 'doctor', report: 'report' } as const
 /** Below the 10 seconds that another node has to connect and respond. */
 export const CHECK_MS_MAX = 8000
 
+/** A daemon that lags for this share of the time is overloaded. */
+export const OVERLOADED_SHARE = 0.3
+export const MORE_CPU = 'give the host more CPU time, or reduce its load; `top` shows what uses it, and steal time under "st"'
+
 /** The result of a check that needs more counter history than the daemon has. */
 export const TOO_YOUNG = { notTested: 'the daemon has just started; try again in a few seconds' } as const
 /** The result of a check that needs other nodes, outside a cluster. */

@@ -2,10 +2,13 @@
 import test from 'ava'
 import { slowness } from './majority.ts'
 
-const textsOf = (latency, failureDetectionMultiplier) =>
-  slowness({ cluster: { view: () => ({ latency }) }, config: { timers: { failureDetectionMultiplier } } }).map((
-    { text },
-  ) => text)
+const textsOf = (latency, failureDetectionMultiplier, isOverloaded = false) =>
+  slowness({ cluster: { view: () => ({ latency }) }, config: { timers: { failureDetectionMultiplier } },
+    history: { lagShare: () => isOverloaded ? 0.8 : 0.1 } }).map(({ text }) => text)
+
+test('an overloaded daemon blames neither its disk nor the other managers', t => {
+  t.deepEqual(textsOf({ diskMs: 990, agreementMs: 4000 }, 1, true), [])
+})
 
 test('the limits grow with the failure detection multiplier', t => {
   t.deepEqual(textsOf({ diskMs: 499, agreementMs: 2999 }, 1), [])

@@ -7,7 +7,7 @@ import { electorateOf } from '../../../orchestrator/membership/electorate.ts'
 import { KEY_SETTINGS, KEY_VOTERS } from '../../../store/records/cluster-rows.ts'
 import type { ClusterLink } from '../../../store/records/link.ts'
 import { type Check, CHECK_MS_MAX, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, NAME_IN_USE,
-  type Problem } from '../check.ts'
+  OVERLOADED_SHARE, type Problem } from '../check.ts'
 
 const NAME = 'majority'
 const PROBE_MS = CHECK_MS_MAX - 1000
@@ -38,7 +38,8 @@ async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Probl
 }
 
 /** The times include waits for a CPU, so the limits grow with the timers of a host that is known to be overloaded. */
-export function slowness({ cluster, config }: DoctorParts): Problem[] {
+export function slowness({ cluster, config, history }: DoctorParts): Problem[] {
+  if (history.lagShare() >= OVERLOADED_SHARE) return [] // the check of the tables reports that
   const { agreementMs = null, diskMs = null } = cluster.view()?.latency ?? {}
   const multiplier = config.timers.failureDetectionMultiplier
   const isDiskSlow = (diskMs ?? 0) >= SLOW_MS.disk * multiplier

@@ -29,6 +29,7 @@ test('the firewall is not blamed if the other daemon accepts a connection', asyn
   await once(server, 'listening')
   const findings = await fixFor(0, 0, [], (server.address() as AddressInfo).port)
   t.regex(findings, /check the disk and the log of b/)
+  t.regex(findings, /MTU of the path/)
   t.notRegex(findings, /allow TCP/)
 })
 

@@ -2,15 +2,12 @@
 // Small changes travel by UDP, and missed ones by TCP.
 import { FUTURE_MAX_MS } from '../../../../cluster/tables/parts.ts'
 import { WAITS_FOR } from '../../../store/replica/state.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, MORE_CPU, NAME_IN_USE, OVERLOADED_SHARE, type Problem } from '../check.ts'
 import { call } from './nodes.ts'
 
 const NAME = 'tables'
 /** While many objects are being created, tables differ briefly all the time. */
 const APART_MS = 30_000
-/** A daemon that lags for this share of the time is overloaded. */
-const OVERLOADED_SHARE = 0.3
-const MORE_CPU = 'give the host more CPU time, or reduce its load; `top` shows what uses it, and steal time under "st"'
 
 export const tables: Check = {
   ...described(NAME),
@@ -51,7 +48,8 @@ export const tables: Check = {
         return { node: pair.join(', '), text, mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
       }
       // A node of an older release does not report that its disk hangs.
-      return { node: pair.join(', '), text, mend: `check the disk and the log of ${peer}, and run there: tapmesh doctor` }
+      return { node: pair.join(', '), text, mend: `check the disk and the log of ${peer}, and run there: tapmesh doctor\n`
+        + 'if they are fine, check the MTU of the path: large packets may be lost' }
     }))
     return findingsOf(NAME, parts, [...overload, ...differences])
   },
