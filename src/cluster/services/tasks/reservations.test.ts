@@ -15,7 +15,7 @@ import { arbiterOf, RESERVED_MS } from './arbiter.ts'
 import { makeDrainCounters } from './drains.ts'
 import { LAG_WAIT_MAX_MS } from './patience.ts'
 import { decodeReservation, encodeReservation, RESERVATION_SLOTS_MAX } from './reservation-message.ts'
-import { ARBITER_WAIT_MS } from './reservations.ts'
+import { ARBITER_WAIT_MS, REFUSED_MAX_MS } from './reservations.ts'
 import { TURN_MS } from './takeovers.ts'
 
 const CONTACT: Contact = { heardMs: 0, steadySinceMs: -Infinity, isNear: true, isDoubtful: false, hasLeft: false }
@@ -106,9 +106,15 @@ test('a claim that was withdrawn frees its slot at once', t => {
   t.is(new Node(B).request(3, arbiter).writes.length, 1)
 })
 
-test('a node whose tables lack the task of a slot does not get the slot, however long it waits', t => {
+test('a node whose tables lack the task of a slot does not get the slot', t => {
   const [b, arbiter] = [new Node(B), makeArbiter([taskOn(A, 'running')])]
   for (let nowMs = 0; nowMs < 30_000; nowMs += 1000) t.deepEqual(b.request(nowMs, arbiter).writes, [])
+})
+
+test('an arbiter that has missed the removal of a task does not keep its slot vacant for ever', t => {
+  const [b, arbiter] = [new Node(B), makeArbiter([taskOn(A, 'running')])]
+  for (let nowMs = 0; nowMs < REFUSED_MAX_MS; nowMs += 1000) t.deepEqual(b.request(nowMs, arbiter).writes, [])
+  t.is(b.step(REFUSED_MAX_MS).writes.length, 1)
 })
 
 test('an arbiter whose tables lag does not delay the successor of a task that has ended', t => {

@@ -14,6 +14,8 @@ import type { Step, TaskAgenda } from './step.ts'
 
 /** A node claims a slot without a reservation when the arbiter has not responded for so long. */
 export const ARBITER_WAIT_MS = 2000
+/** And when it has refused for so long, but no rival's row has arrived: then its own tables are probably outdated. */
+export const REFUSED_MAX_MS = 60_000
 /** The interval between two requests doubles, within these bounds. */
 const RETRY_MIN_MS = 100
 const RETRY_MAX_MS = 1000
@@ -24,6 +26,7 @@ type Wait = {
   readonly own: OwnTask
   /** As in SlotRequest, at the time of the claim. */
   readonly knownAt: number
+  readonly since: Moment
   arbiter: string | null
   /** The first request to this arbiter, or its last refusal. */
   silentSince: Moment
@@ -84,6 +87,7 @@ export class Reservations {
     const wait: Wait = {
       own,
       knownAt: knownAtOf(plan, own),
+      since: momentOf(step),
       arbiter: null,
       silentSince: momentOf(step),
       requestAtMs: -Infinity,
@@ -143,7 +147,8 @@ export class Reservations {
     if (!this.#arbiters.has(service)) this.#arbiters.set(service, arbiterOf(service, step.facts))
     const arbiter = this.#arbiters.get(service) ?? null
     if (arbiter !== wait.arbiter) Object.assign(wait, { arbiter, silentSince: momentOf(step), requestAtMs: -Infinity })
-    if (arbiter === null || (arbiter !== this.#node && isSilent(step, arbiter, wait.silentSince))) {
+    const isOverdue = nowMs >= wait.since.atMs + REFUSED_MAX_MS + lagSince(wait.since, step)
+    if (arbiter === null || isOverdue || (arbiter !== this.#node && isSilent(step, arbiter, wait.silentSince))) {
       return this.#announce(step, wait)
     }
     if (nowMs < wait.requestAtMs) return
