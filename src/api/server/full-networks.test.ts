@@ -94,3 +94,22 @@ test('replacing the ingress subnet keeps every other setting, and refuses what i
   }, 'the tasks to move')
   t.false(daemon.logged.some(line => line.includes('duplicate address')))
 })
+
+test('a task that waits for its predecessor while the ingress subnet is replaced starts in the new one', async t => {
+  const daemon = await startTestDaemon(t)
+  const { client } = daemon
+  await client.initCluster({})
+  await client.createService({ ...WEB, stopSignal: 'SIGUSR1' })
+  const old = await daemon.processOf('web.1')
+  await client.updateService('web', { envAdd: ['A=1'] })
+  await until(() => old.signals.length > 0, 'the old task to be signalled')
+  await client.createNetwork({ ...INGRESS, replace: true, subnet: '10.11.0.0/16' })
+  const addresses = async (): Promise<string> =>
+    String((await client.network('ingress')).endpoints.map(one => one.address))
+  await until(async () => (await addresses()).startsWith('10.11.'), 'the old task to move')
+  old.exit(0)
+  const failures = (): string[] => daemon.logged.filter(line => line.includes('failed to start'))
+  await until(async () => failures().length > 0 || await daemon.processOf('web.1') !== old, 'the new task')
+  t.deepEqual(failures(), [])
+  t.regex(await addresses(), /^10\.11\./)
+})

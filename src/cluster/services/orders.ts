@@ -67,7 +67,8 @@ export type StartOrder = Readonly<{
   service: ServiceFact
   slot: string
   node: NodeFact
-  networks: readonly Readonly<{ network: string; address: string }>[]
+  /** The lease with this key may get another address before the task starts. */
+  networks: readonly Readonly<{ network: string; address: string; lease: string }>[]
   /** On so many ports tasks of the service listened before; null: that is not known. */
   listens: number | null
   /** Prepare it, report "prepared", and start it only when Orchestrator.isReleased() allows. */

@@ -108,13 +108,13 @@ export class Starts {
   /** Null while one of them is missing. */
   #addresses({ facts, lackOf, now }: Step, service: ServiceFact, own: OwnTask): StartOrder['networks'] | null {
     const slot = leaseSlot(own.row.slot, own.row.side)
-    const networks: { network: string; address: string }[] = []
+    const networks: StartOrder['networks'][number][] = []
     for (const { id: network } of service.spec.task.networks) {
       const known = facts.networks.get(network)
       const key = leaseKey(network, { kind: 'slot', service: service.id, slot })
       const lease = facts.leases.get(key)
       if (known !== undefined && isHeld(lease)) {
-        networks.push({ network, address: lease.address })
+        networks.push({ network, address: lease.address, lease: key })
         continue
       }
       this.#due.awaited.set(own.id, known === undefined ? network : key)

@@ -427,8 +427,7 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder, content
     contents: renderContents(contents, filled.env, context),
     name: fullName,
     // An older manager attaches every service with ports to the ingress network when it updates it.
-    networks: networks.filter(({ network }) => template.hostNetwork !== true || network !== networkIdOf(INGRESS_NETWORK))
-      .map(({ network, address }) => ({ network, address })),
+    networks: networks.filter(({ network }) => template.hostNetwork !== true || network !== networkIdOf(INGRESS_NETWORK)),
     labels: {
       ...inheritedLabels(service.spec.labels, template.containerLabels),
       [`${LABEL}.node.id`]: node.id,

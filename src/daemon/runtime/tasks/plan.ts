@@ -8,12 +8,12 @@ import { requireModules } from '../../../base/requirements.ts'
 import { parseSignal } from '../../../base/signals.ts'
 import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { changeResources, type TaskResources } from '../../../cluster/services/spec/resources.ts'
-import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../../cluster/services/rows.ts'
-import { leaseSlot } from '../../../cluster/services/slots.ts'
+import { HEALTH_DEFAULTS, type HealthCheck, isChecked } from '../../../cluster/services/rows.ts'
 import { isDirectory } from '../../../kernel/directory.ts'
 import { hasNetnsName } from '../../../kernel/namespace/netns.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Networks } from '../../network/networks/networks.ts'
+import type { Attachment } from '../../network/networks/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { firstState, hasEnded, phaseOf } from '../../store/task-phase.ts'
@@ -36,8 +36,6 @@ const WAY_OUT_INTERFACE = 'eth1'
 /** Where engines count eth0, eth1 and so on by themselves. */
 export const WAY_OUT_APART = 'tm-out'
 const OPEN_FILES_MAX = '/proc/sys/fs/nr_open'
-/** See leaseSlot(). */
-const SIDES = [0, 1]
 
 /**
  * The record of a new task. Its addresses are taken from their networks; nothing else is touched.
@@ -188,8 +186,7 @@ export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, 
       if (endpoints.some(endpoint => endpoint.interface === device)) {
         throw new UsageError(`duplicate interface name "${device}"; specify a distinct name for each interface`)
       }
-      const { address, lease } = networks.takeAddress(network, { ...wanted,
-        lease: wanted.lease ?? slotLease(parts, network.id, wanted.address, spec) })
+      const { address, lease } = networks.takeAddress(network, spec.service == null ? wanted : asLeased(parts, wanted))
       endpoints.push({
         portId: 0, slot: 0, network: network.id, address,
         interface: device,
@@ -206,11 +203,8 @@ export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, 
   }
 }
 
-/** The lease by which a service's task has its address: that of one of the sides of its slot. */
-function slotLease({ state: { link } }: Parts, network: string, address: string | undefined,
-  { service }: TaskSpec): string | undefined {
-  if (link === null || service == null) return undefined
-  return SIDES.map(side => leaseKey(network, { kind: 'slot', service: service.service,
-    slot: leaseSlot(service.slot, side) }))
-    .find(key => link.records.leases.get(key)?.address === address)
+/** The lease of a service's slot can move while its task waits for an image or for its predecessor. */
+function asLeased({ state: { link } }: Parts, wanted: Attachment): Attachment {
+  const row = link?.records.leases.get(wanted.lease ?? '')
+  return row === undefined ? { ...wanted, lease: undefined } : { ...wanted, address: row.address }
 }
