@@ -8,8 +8,10 @@ export type KernelState = Readonly<Record<
 >>
 
 const SEPARATOR = '--- next part'
-/** This listing, the host's first process, and the firewall commands that a daemon runs at any time. */
-const IGNORED = /ps -eo|bash -euc|sleep infinity|<defunct>|bin\/(nft|iptables\S*) -/
+/** This listing, the host's first process, the firewall commands that a daemon runs at any time, and the copier's trigger. */
+const IGNORED = /ps -eo|bash -euc|sleep infinity|<defunct>|bin\/(nft|iptables\S*) -|read -r _ tapmesh-trigger$/
+/** The log copier is a shell until the first output of any task. */
+const WAITING_COPIER = /^\/bin\/sh -c .* tapmesh-logs .*/
 /** A child of the daemon has the same command line between fork and exec. */
 const DAEMON = /main\.[jt]s daemon/
 const PARTS = [
@@ -32,6 +34,7 @@ export async function kernelState(lab: Lab, node: string): Promise<KernelState> 
     .split(new RegExp(`^${SEPARATOR}$`, 'm')).map(part => part.split('\n').filter(line => line !== ''))
   // Listing twice leaves out short-lived commands of the daemon. The pid is dropped, because a restart changes it.
   const processes = first.filter(line => last.includes(line)).map(line => line.replace(/^ *\d+ /, ''))
+    .map(args => args.replace(WAITING_COPIER, 'tapmesh-logs'))
     .filter((args, n, all) => !IGNORED.test(args) && !(DAEMON.test(args) && all.indexOf(args) < n)).toSorted()
   return { processes, namespaces, devices, mounts, groups, kept }
 }
