@@ -166,10 +166,6 @@ lab.test('a SYN from before a container has its port gets a reply when it is ret
 
 lab.test("published ports work after Swarm's recipe has moved the ingress subnet", async t => {
   const publish = 'tapmesh service update -q --publish-add 8082:80 hello'
-  const unpublish = async (remove: string) => {
-    await shOn(MANAGER, 'tapmesh service update -q --publish-rm 80 hello')
-    await until('the removal', () => shOn(MANAGER, remove).catch(() => false))
-  }
   const isServedFrom = async (subnet: string) => {
     for (const address of ['192.168.56.11', ADDRESS]) {
       t.ok(await until(`a response from ${address}`,
@@ -179,7 +175,8 @@ lab.test("published ports work after Swarm's recipe has moved the ingress subnet
   await shOn(MANAGER, `tapmesh service create -q --name hello --constraint node.hostname==${NODE} -p 8082:80 \
     -- tapmesh whoami`)
   await isServedFrom('10.0.0.')
-  await unpublish('yes | docker network rm ingress')
+  await shOn(MANAGER, 'tapmesh service update -q --publish-rm 80 hello')
+  await until('the removal', () => shOn(MANAGER, 'yes | docker network rm ingress').catch(() => false))
   await shOn(MANAGER, `docker network create -d overlay --ingress --subnet 10.11.0.0/16 --gateway 10.11.0.2 \
     --opt com.docker.network.driver.mtu=1200 my-ingress; ${publish}`)
   await isServedFrom('10.11.')
@@ -187,8 +184,7 @@ lab.test("published ports work after Swarm's recipe has moved the ingress subnet
 
   await shOn(MANAGER, 'ip route add 10.11.7.0/24 via 192.168.56.1')
   const { stdout } = await lab.run(MANAGER, 'tapmesh', 'doctor')
-  const [remove, create] = stdout.match(/tapmesh network (?:rm|create) .*ingress$/gm)!
-  await unpublish(remove!)
-  await shOn(MANAGER, `${create!.replace('CIDR', '10.12.0.0/24')}; ${publish}`)
-  await isServedFrom('10.12.0.')
+  const [replace] = stdout.match(/tapmesh network create .* ingress\b/)!
+  await shOn(MANAGER, replace.replace('CIDR', '10.12.0.0/16'))
+  await isServedFrom('10.12.')
 })
