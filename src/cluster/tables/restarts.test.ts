@@ -3,7 +3,7 @@ import type { Restored, TablesOptions } from './events.ts'
 import { EPOCH_GRACE_MS, KEPT_GRACE_MS } from './owners.ts'
 import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { encodeRoots } from './item-codec.ts'
-import { ASSUMED_MS, RESTART_MAX_MS, RESTARTS_TABLE } from './restarts.ts'
+import { ASSUMED_MAX_MS, ASSUMED_MS, RESTART_MAX_MS, RESTARTS_TABLE } from './restarts.ts'
 import { ENDPOINTS, TABLE_SPECS } from './simulation.test-kit.ts'
 
 const OPTIONS = { tables: [...TABLE_SPECS, { name: RESTARTS_TABLE, owned: true }], keepsRows: true }
@@ -97,6 +97,41 @@ for (const failureDetectionMultiplier of [1, 20]) {
     t.is(a.text(ENDPOINTS, 'b-id/1'), null)
   })
 }
+
+test('a start waits for the rest again whenever a node returns from a restart, but not for one that kept running', t => {
+  const leftAfter = (epoch: number) => {
+    const a = restarted(withEndpoints())
+    a.pass(ASSUMED_MS - 1000)
+    a.peers(peer('c', 'alive', epoch))
+    return a.tables.restarts(a.nowMs).get('b-id')?.leftMs
+  }
+  t.deepEqual([leftAfter(200), leftAfter(100)], [ASSUMED_MS, 1000])
+})
+
+test('nodes that return one after the other extend the wait of a start only up to a limit', t => {
+  const names = Array.from('cdefghijkl')
+  const before = withEndpoints()
+  before.peers(keeping(100), ...names.map(name => peer(name)))
+  for (const name of names) before.get(peer(name), [epochRow(name, 100)])
+  const a = restarted(before)
+  const endMs = a.nowMs + ASSUMED_MAX_MS
+  for (let count = 1; a.nowMs + ASSUMED_MS < endMs + 1000; count += 1) {
+    a.pass(ASSUMED_MS - 1000)
+    a.peers(...names.slice(0, count).map(name => peer(name, 'alive', 200)))
+  }
+  a.pass(endMs - a.nowMs - 1)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+  a.pass(1)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+})
+
+test('a start goes on waiting for a node whose new boot it knows only from the tables', t => {
+  const a = restarted(withEndpoints())
+  a.peers(peer('c', 'alive', 200))
+  a.get(peer('c', 'alive', 200), [epochRow('b', 200)])
+  a.pass(ASSUMED_MS - 1)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+})
 
 test('the time in which a starting node is stalled does not count against the others', t => {
   const a = restarted(withEndpoints())

@@ -16,6 +16,8 @@ export const RESTARTS_TABLE = 'restarts'
 export const RESTART_MAX_MS = 3_600_000
 /** How long an assumption lasts after an unannounced stop. After an announced one, it lasts until the own deadline. */
 export const ASSUMED_MS = 10_000
+/** The same while other nodes keep returning from restarts of their own. */
+export const ASSUMED_MAX_MS = 60_000
 /** When the tables show that a wait is over, the membership has this long to report the node alive. */
 export const MEMBERSHIP_LAG_MS = 2000
 
@@ -26,10 +28,12 @@ export class Restarts {
   readonly #epochsBefore = new Map<string, number>()
   /** Names of the peers that have this node's announcement. */
   readonly #informed = new Set<string>()
+  readonly #assumedMaxMs: number
   #isChanged = false
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#assumedMaxMs = parts.deadlineIn(ASSUMED_MAX_MS)
     const { downMs, node, options: { keepsRows, restored }, replica, runMs } = parts
     const entries = [...replica.table(RESTARTS_TABLE)?.tree.entries() ?? []]
     for (const entry of entries) replica.renew(entry, entry.bornRunMs - downMs, runMs)
@@ -71,9 +75,11 @@ export class Restarts {
   follow(owner: Owner): void {
     const { current, peer, restart } = owner
     if (restart === null) return
-    const isBack = peer !== null && (peer.epoch > restart.epoch || (restart.isAssumed && peer.state === 'alive'))
+    const hasRestarted = peer !== null && peer.epoch > restart.epoch
+    const isBack = hasRestarted || (restart.isAssumed && peer?.state === 'alive')
     if (isBack || peer?.state === 'left' || current?.isActive === false) this.#end(owner)
-    else if (owner.isVoid(restart.epoch)) this.#endSoon(owner)
+    else if (!restart.isAssumed && owner.isVoid(restart.epoch)) this.#endSoon(owner)
+    if (hasRestarted && this.#epochsBefore.has(owner.node)) this.#renewAssumed()
   }
 
   /** This node and a peer have the same announcements, or the peer's release has none. */
@@ -114,6 +120,15 @@ export class Restarts {
     const { nowMs, runMs } = this.#parts
     const waitMs = value === null ? Number(/\/(\d+)$/.exec(key)?.[1] ?? 0) : 0
     return nowMs + Math.min(waitMs, RESTART_MAX_MS) - (runMs - bornRunMs)
+  }
+
+  /** Nodes that start together return one by one, and the more slowly, the more of them share a host. */
+  #renewAssumed(): void {
+    const untilMs = Math.min(this.#parts.deadlineIn(ASSUMED_MS), this.#assumedMaxMs)
+    for (const owner of this.#awaited) {
+      const restart = owner.restart!
+      if (restart.isAssumed && restart.untilMs < untilMs) owner.restart = { ...restart, untilMs }
+    }
   }
 
   #endSoon(owner: Owner): void {
