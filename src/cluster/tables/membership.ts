@@ -143,17 +143,23 @@ export class Membership {
     }
   }
 
-  /** End the graces that are over. @returns names of the peers to ask for the rows of their new boot */
-  upkeep(): string[] {
-    const { nowMs, replica, timers } = this.#parts
+  /**
+   * Ends the graces that are over. None runs out while lag on either side delays the rows that it waits for.
+   * @returns names of the peers whose rows of a new boot are missing
+   */
+  upkeep(laggingPeers: ReadonlySet<string>): string[] {
+    const { nowMs, pressure, replica, timers } = this.#parts
+    const isLagging = pressure.levelAt(nowMs) === 'lagging'
     const asked: string[] = []
     for (const owner of this.#waiting) {
       const isLeft = owner.peer?.state === 'left'
       if (!isLeft && mayKeepRows(owner) && nowMs < owner.graceUntilMs) {
         if (!owner.lacksRows) owner.graceUntilMs = 0
         else {
-          if (owner.peer?.isSuspended === true) owner.graceUntilMs = this.#parts.deadlineIn(KEPT_GRACE_MS)
-          else if (owner.isAlive) asked.push(owner.peer!.name)
+          const isSuspended = owner.peer?.isSuspended === true
+          const isDelayed = owner.isAlive && (isLagging || laggingPeers.has(owner.peer!.name))
+          if (isSuspended || isDelayed) owner.graceUntilMs = this.#parts.deadlineIn(KEPT_GRACE_MS)
+          if (owner.isAlive && !isSuspended) asked.push(owner.peer!.name)
           timers.soon('upkeep', nowMs + GRACE_LOOK_MS)
         }
       }

@@ -1,5 +1,6 @@
 import test from 'ava'
 import type { Restored, TablesOptions } from './events.ts'
+import { decodeMessage, LAGGING, type Message } from './codec.ts'
 import { EPOCH_GRACE_MS, KEPT_GRACE_MS } from './owners.ts'
 import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { encodeRoots } from './item-codec.ts'
@@ -44,6 +45,39 @@ test('rows of the previous boot stay until their replacements arrive, but not in
   t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', 'two'])
   a.pass(KEPT_GRACE_MS)
   t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', null])
+})
+
+for (const lagging of ['this node', 'their owner']) {
+  test(`rows of the previous boot stay while ${lagging} lags`, t => {
+    let isLagging = true
+    const a = withEndpoints({ isLagging: () => isLagging && lagging === 'this node' })
+    a.peers(keeping(200), peer('c'))
+    a.get(keeping(200), [epochRow('b', 200)])
+    for (let round = 0; round < 6; round += 1) {
+      const flags = lagging === 'their owner' ? LAGGING : 0
+      a.step({ type: 'message', from: 'b', octets: a.wrap(keeping(200), new Uint8Array(), flags) })
+      a.pass(KEPT_GRACE_MS / 2)
+    }
+    isLagging = false
+    a.pass(KEPT_GRACE_MS / 2)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+    a.pass(2 * KEPT_GRACE_MS)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+  })
+}
+
+test('a node asks no more often for the rows of twenty restarted peers than for those of one, and less while it lags', t => {
+  const requestsFor = (count: number, isLagging: boolean) => {
+    const names = Array.from({ length: count }, (_, n) => `n${n}`)
+    const a = acquainted({ ...OPTIONS, isLagging: () => isLagging })
+    a.peers(...names.map(name => peer(name)))
+    for (const name of names) a.get(peer(name), [epochRow(name, 100), rowOf(name, ENDPOINTS, `${name}-id/1`, 'one')])
+    a.peers(...names.map(name => ({ ...peer(name, 'alive', 200), keepsRows: true })))
+    a.sent = []
+    a.pass(10_000)
+    return a.sent.filter(({ octets }) => (decodeMessage(octets) as Message).items.length === 0).length
+  }
+  t.deepEqual([requestsFor(1, false), requestsFor(20, false), requestsFor(20, true)], [50, 50, 10])
 })
 
 test('a row that the new boot does not have goes once the tables of both nodes are equal', t => {

@@ -382,10 +382,16 @@ export class Tables {
     if (timers.take('inform', nowMs)) this.#inform()
     if (timers.take('restart', nowMs)) this.#membership.restarts.expire()
     if (timers.take('upkeep', nowMs)) {
-      for (const name of this.#membership.upkeep()) this.#antiEntropy.hail(nowMs, name)
+      this.#awaitNewBoots()
       this.#purgeTombstones()
     }
     if (timers.take('persist', nowMs) || timers.take('mark', nowMs)) this.#mustPersist = true
+  }
+
+  /** An exchange brings all rows that its peer has, so asking several at once would only fetch them several times. */
+  #awaitNewBoots(): void {
+    const names = this.#membership.upkeep(new Set(this.#mailbox.laggingPeers))
+    if (names.length > 0) this.#digests.request([names[pick(this.#parts.random, names.length)]!])
   }
 
   /** What was in the future is not any more. */
