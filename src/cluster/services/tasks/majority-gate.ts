@@ -1,9 +1,10 @@
 // Holds back the tasks that need a majority of the nodes: see placement/minority.ts. A node that is cut off takes seconds
 // to declare the others dead, so such a task starts only when a majority has been heard since its slot was claimed.
-import type { Majority } from '../placement/majority.ts'
+import { type Majority, STEADY_MS } from '../placement/majority.ts'
 import { keeperOf, needsMajority } from '../placement/minority.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import type { OwnTask } from './own-task.ts'
+import { LAG_WAIT_MAX_MS } from './patience.ts'
 import { RollCall } from './roll-call.ts'
 import type { Step, TaskAgenda } from './step.ts'
 
@@ -11,6 +12,10 @@ import type { Step, TaskAgenda } from './step.ts'
 const POLL_MS = 25
 /** Nodes that were heard longer than this before a task was ready to start do not count. */
 const FRESH_MS = 1000
+/** How often a task is checked while it waits for a majority to be steady again. */
+const UNSTEADY_POLL_MS = 500
+/** A gap that this node's own lag has caused keeps a majority unsteady for up to so long. */
+const AFTER_LAG_MS = STEADY_MS + FRESH_MS
 const WITHDRAWN = 'node lost contact with the majority of nodes before the task started'
 
 export class MajorityGate {
@@ -22,6 +27,7 @@ export class MajorityGate {
   #waiting = new Map<OwnTask, number>()
   #waited = new Map<OwnTask, number>()
   #steppedMs = -Infinity
+  #laggedMs = -Infinity
   /** When a claim was last refused. */
   refusedMs = -Infinity
   readonly rollCall = new RollCall()
@@ -32,7 +38,8 @@ export class MajorityGate {
   }
 
   /** Must be called before the step takes its tasks from the agenda. */
-  begin(nowMs: number): void {
+  begin({ lag, now: { nowMs } }: Step): void {
+    if (lag?.isLagging === true) this.#laggedMs = nowMs
     for (const { id } of this.#waiting.keys()) this.#due.mark(id)
     // After the process was paused, what it heard before is out of date.
     this.#waited = nowMs - this.#steppedMs > FRESH_MS ? new Map() : this.#waiting
@@ -53,13 +60,18 @@ export class MajorityGate {
     if (majority !== null) this.rollCall.request(majority, step.now.nowMs)
   }
 
-  /** For a task that has everything else. Without a majority it is withdrawn, so that another node can have the slot. */
+  /**
+   * For a task that has everything else. Without a majority it is withdrawn, so that another node can have the slot. If the
+   * silence may be this node's own lag, the task waits instead: to claim every slot again would add to the overload.
+   */
   mayStart(step: Step, own: OwnTask): boolean {
     const { now } = step
     const majority = this.#exempt.has(own) ? null : neededMajority(step)
     if (majority === null) return true
     if (!majority.isSteady) {
-      own.apply({ type: 'dismissed', error: WITHDRAWN }, now)
+      const mayWait = now.nowMs < this.#laggedMs + AFTER_LAG_MS && now.nowMs < own.sinceMs + LAG_WAIT_MAX_MS
+      if (mayWait) this.#due.markAt(own.id, now.nowMs + UNSTEADY_POLL_MS)
+      else own.apply({ type: 'dismissed', error: WITHDRAWN }, now)
       return false
     }
     const sinceMs = this.#waited.get(own) ?? Math.max(own.sinceMs, now.nowMs - FRESH_MS)

@@ -191,7 +191,7 @@ export class Orchestrator {
     const { services, slots } = this.#takeChanges(step)
     this.#permits.answer(step)
     this.#reservations.begin(step)
-    this.#gate.begin(nowMs)
+    this.#gate.begin(step)
     this.#evacuation.begin(step, this.#own)
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
