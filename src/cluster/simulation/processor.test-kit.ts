@@ -4,22 +4,22 @@ import type { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { DATAGRAMS_PER_TURN } from '../mesh/transport.node.ts'
 
 /**
- * What work costs, in milliseconds. The figures are estimates, scaled so that a node that runs nothing pays about what a
- * real daemon of release 0.4.0 paid on a 2 GHz core for a task that starts elsewhere: 8 ms.
+ * What work costs, in milliseconds. The proportions are estimates. The scale is fitted to the event "Start" of
+ * bench/cluster: `BusyCluster.create(200)` on two cores takes the CPU time of 5, 10 and 25 real daemons, within 15%.
  */
 export const COST_MS = {
-  receive: 0.08,
-  send: 0.06,
+  receive: 0.16,
+  send: 0.12,
   /** Each end of a TCP connection that carries one message. */
-  stream: 0.5,
+  stream: 1,
   /** To decode a row or an entry of a hash tree, by its size. */
-  kilobyte: 0.05,
+  kilobyte: 0.1,
   /** To check and store a new row, and to update what follows from it. */
-  newRow: 0.3,
+  newRow: 0.6,
   /** A pass of the orchestrator and the other parts that follow the rows. */
-  pass: 2,
-  startTask: 20,
-  stopTask: 10,
+  pass: 4,
+  startTask: 28,
+  stopTask: 14,
 } as const
 
 /** How many datagrams of about 1 kB Linux queues: with the buffer that the daemon requests, and if it has the default. */
