@@ -105,3 +105,45 @@ test.serial('a task with a volume gets no process before its claim is on disk, a
   await daemon.processOf('db.1')
   t.like(claims, [{ generation: 1, term: 0 }])
 })
+
+const UNSAVED = { code: 'TM_STORE',
+  message: /cannot write \S+state\.db\S*;.*; the change is in effect, but may be lost/ }
+
+/** From now on state.db refuses all writes. @returns makes it accept them again */
+async function refuseWrites(t: ExecutionContext, daemon: TestDaemon): Promise<() => void> {
+  const repair = failSyncs(t, /^state\.db/)
+  await t.throwsAsync(daemon.client.createNetwork({ name: 'first' }), UNSAVED)
+  await untilUnsaved(daemon, 'state.db')
+  return repair
+}
+
+test.serial('a removal that the disk refuses takes effect, and reports that it is not saved', async t => {
+  const daemon = await startTestDaemon(t)
+  const { client } = daemon
+  for (const name of ['unused', 'used']) await client.createNetwork({ name })
+  for (const name of ['gone', 'kept']) await client.runTask({ name, command: SLEEP, networks: [{ network: 'used' }] })
+  const repair = await refuseWrites(t, daemon)
+  await t.throwsAsync(client.removeTask('gone', true), UNSAVED)
+  await t.throwsAsync(client.removeNetwork('unused'), UNSAVED)
+  await t.throwsAsync(client.disconnectTask('used', 'kept'), UNSAVED)
+  t.like(await client.tasks(), [{ name: 'kept', endpoints: { length: 0 } }])
+  // The next daemon finds out by itself that a task has ended.
+  await t.notThrowsAsync(client.stopTask('kept'))
+  repair()
+  await until(async () => (await client.status()).unsaved.length === 0, 'the saved state')
+  await daemon.restart()
+  t.deepEqual((await client.tasks()).map(({ name }) => name), ['kept'])
+})
+
+test.serial('a request does not fail for the unsaved removals of background work', async t => {
+  const daemon = await startTestDaemon(t)
+  const { client, control } = daemon
+  await client.createNetwork({ name: 'used' })
+  await client.runTask({ name: 'other', command: SLEEP, networks: [{ network: 'used' }] })
+  await refuseWrites(t, daemon)
+  const removed = Promise.withResolvers<void>()
+  const request = control.durably(() => removed.promise)
+  await control.tasks.remove('other', true, false)
+  removed.resolve()
+  await t.notThrowsAsync(request)
+})

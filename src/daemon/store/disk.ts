@@ -3,7 +3,13 @@
 // A write that needs a sync between its steps is a job, and jobs run one at a time. Cluster rows wait for the jobs
 // before them, and so do the votes and messages that rely on those rows. After a crash, no row refers to a key or a
 // volume that the disk lacks.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { StorageError, UnsavedChangeError } from '../../base/storage-error.ts'
+
 const ignore = (): void => {}
+
+/** `error` is that of the first required write that has failed. For `saveFacts`, see requireFacts(). */
+type Request = { error?: unknown; saveFacts?: (() => void) | undefined }
 
 export class Disk {
   /** Runs a job while no local change is in progress. The daemon sets it. */
@@ -12,8 +18,10 @@ export class Disk {
   keysFailure: Error | null = null
   #last: Promise<void> | null = null
   readonly #required = new Set<Promise<unknown>>()
-  /** For each request in progress, the first required write that has failed. */
-  readonly #requests = new Set<{ error?: unknown }>()
+  /** Those in progress. */
+  readonly #requests = new Set<Request>()
+  /** The request that has caused the running code. It may have ended. */
+  readonly #origin = new AsyncLocalStorage<Request>()
 
   /** Resolves when the jobs so far have ended. Null if there are none; each new job replaces it. */
   get lastJob(): Promise<void> | null {
@@ -37,28 +45,63 @@ export class Disk {
     this.#required.add(ended)
   }
 
-  /** Returns the result of a request once its writes are durable. @throws StorageError if a sync fails */
+  /**
+   * The caller has made a change that the disk cannot prevent, such as a removal. Only its own request depends on it, so
+   * that background work on a full disk fails no command.
+   * @param save called when that request ends; it throws a StorageError if the disk still refuses the change
+   */
+  requireFacts(save: () => void): void {
+    const request = this.#current()
+    if (request !== undefined) request.saveFacts = save
+  }
+
+  /** Returns the result of a request once its writes are durable. @throws StorageError, UnsavedChangeError */
   async durably<T>(change: () => Promise<T> | T): Promise<T> {
-    const request: { error?: unknown } = {}
+    const request: Request = {}
     this.#requests.add(request)
     try {
-      const result = await change()
-      await this.settled()
-      if ('error' in request) throw request.error
+      const result = await this.#origin.run(request, change)
+      await this.#finish(request).catch((error: unknown) => {
+        throw error instanceof StorageError ? new UnsavedChangeError(error) : error
+      })
       return result
     } finally {
       this.#requests.delete(request)
     }
   }
 
-  /** As durably(), for the writes that the caller has made since its last `await`. */
-  saved(): Promise<void> {
-    return this.durably(ignore)
+  /**
+   * Resolves when the writes that the caller has made since its last `await`, and the facts of its request, are durable.
+   * @throws StorageError
+   */
+  async saved(): Promise<void> {
+    const request: Request = { saveFacts: this.#current()?.saveFacts }
+    this.#requests.add(request)
+    try {
+      await undefined // facts are written in a microtask
+      await this.#finish(request)
+    } finally {
+      this.#requests.delete(request)
+    }
   }
 
   /** Resolves when the writes so far have succeeded or failed. */
   async settled(): Promise<void> {
     await this.#last
     await Promise.all(this.#required)
+  }
+
+  #current(): Request | undefined {
+    const request = this.#origin.getStore()
+    return request !== undefined && this.#requests.has(request) ? request : undefined
+  }
+
+  async #finish(request: Request): Promise<void> {
+    await this.settled()
+    if (request.saveFacts !== undefined && !('error' in request)) {
+      request.saveFacts()
+      await Promise.all(this.#required)
+    }
+    if ('error' in request) throw request.error
   }
 }

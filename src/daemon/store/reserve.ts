@@ -27,8 +27,13 @@ export function fillReserve(directory: string): void {
   })
 }
 
+/** On a full disk, frees enough of the reserve for what `retry` writes, and for a removal. */
+export function makeRoom(directory: string, retry: () => void): void {
+  while (freeBytes(directory) < RESERVE_PART_BYTES / 2 && spendReserve(directory)) retry()
+}
+
 /** @returns false if nothing was left */
-export function spendReserve(directory: string): boolean {
+function spendReserve(directory: string): boolean {
   return unlessRefused(() => {
     const size = sizeOf(pathIn(directory))
     if (size > 0) truncateSync(pathIn(directory), Math.max(0, size - RESERVE_PART_BYTES))

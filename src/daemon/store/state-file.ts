@@ -16,6 +16,7 @@ import { laterFeatures } from '../../cluster/services/spec/levels.ts'
 import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/state-json.ts'
 import { damagedStateName } from './damaged-states.ts'
 import { Disk } from './disk.ts'
+import { makeRoom } from './reserve.ts'
 import { RowFormats } from './row-formats.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
@@ -65,6 +66,9 @@ export class StateFile implements StateWriter {
   #isMarked: boolean
   /** Facts that are not on disk yet, by kind and key. Before the migration, that is every record. */
   readonly #pending = new Map<string, Write>()
+  /** Whether any of them must survive a power failure. */
+  #hasLastingFacts = false
+  #transactions = 0
   #request: Write | null = null
   /** A request arrived during a checkpoint, and is among the pending facts. */
   #hasPendingRequest = false
@@ -131,8 +135,14 @@ export class StateFile implements StateWriter {
     this.#count(request)
   }
 
-  note(kind: RowKind, key: string, value: unknown): void {
+  // What happens to an existing task needs no sync: a power failure ends the task anyway.
+  note(kind: RowKind, key: string, value: unknown, isLasting = kind !== 'tasks' || value === undefined): void {
     this.#queue({ kind, key, json: JSON.stringify(value) ?? null })
+    if (isLasting) {
+      this.#hasLastingFacts = true
+      const transaction = this.#transactions
+      this.disk.requireFacts(() => this.#retry(transaction))
+    }
     queueMicrotask(() => { if (this.#pending.size > 0) this.#saver.saveSurely() })
   }
 
@@ -151,6 +161,12 @@ export class StateFile implements StateWriter {
     if (names === '') return
     const kinds = this.loaded.networks.some(isNewer) ? 'networks or tasks' : 'tasks'
     throw new ConflictError(`an older release cannot adopt these ${kinds}: ${names}; start the daemon, and remove them`)
+  }
+
+  /** Repeats a transaction if the disk has refused it. A removal may have freed some space since. */
+  #retry(transaction: number): void {
+    if (this.#transactions === transaction) makeRoom(this.#directory, () => this.#saver.saveNow())
+    if (this.#transactions === transaction) this.#saver.save()
   }
 
   #saveLast(): void {
@@ -240,9 +256,7 @@ export class StateFile implements StateWriter {
       remove: database.prepare('DELETE FROM records WHERE kind = ? AND key = ?'),
     }
     const writes = [...this.#pending.values(), ...request === null ? [] : [request]]
-    // What happens to an existing task needs no fsync: a power failure ends the task anyway.
-    const isSynced = request !== null || this.#hasPendingRequest
-      || writes.some(one => one.kind !== 'tasks' || one.json === null)
+    const isSynced = request !== null || this.#hasPendingRequest || this.#hasLastingFacts
     const formats = new RowFormats(this.#formats)
     database.transaction(() => {
       for (const { json, key, kind } of writes) {
@@ -255,6 +269,8 @@ export class StateFile implements StateWriter {
     }, { isBlocking: !this.#isMarked })
     this.#formats = formats
     this.#pending.clear()
+    this.#hasLastingFacts = false
+    this.#transactions += 1
     if (!this.#isMarked || writes.length === 0) return
     this.#log.noteWrite()
     if (isSynced) this.disk.require(this.#log.sync())

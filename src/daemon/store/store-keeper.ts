@@ -6,7 +6,7 @@ import type { Latency } from '../../base/latency.ts'
 import { unwritable } from '../../base/storage-error.ts'
 import type { Persist, StoredRow } from '../../cluster/tables/events.ts'
 import type { Disk } from './disk.ts'
-import { freeBytes, RESERVE_PART_BYTES, spendReserve } from './reserve.ts'
+import { freeBytes, makeRoom } from './reserve.ts'
 import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
 import { WalSync } from './wal-sync.ts'
@@ -142,9 +142,7 @@ export class StoreKeeper {
 
   /** On a full disk, frees enough of the reserve for the rows that wait, and for a removal. */
   makeRoom(): void {
-    const directory = dirname(this.#path)
-    const isFull = (): boolean => freeBytes(directory) < RESERVE_PART_BYTES / 2
-    while (isFull() && spendReserve(directory)) this.retry()
+    makeRoom(dirname(this.#path), () => this.retry())
   }
 
   /** Afterwards the store is not in use. */

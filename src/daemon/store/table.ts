@@ -14,9 +14,11 @@ export interface StateWriter {
   commit(kind: RowKind, key: string, value: unknown): void
   /**
    * Stores a fact, or deletes the row if `value` is undefined. The facts of one synchronous run are written in one
-   * transaction before its next `await` returns. While the disk refuses them, they are kept and retried.
+   * transaction before its next `await` returns. While the disk refuses them, they are kept and retried, and
+   * the request that has caused them ends with an UnsavedChangeError.
+   * @param isLasting it must survive a power failure. By default, all do but the changes of an existing task.
    */
-  note(kind: RowKind, key: string, value: unknown): void
+  note(kind: RowKind, key: string, value: unknown, isLasting?: boolean): void
 }
 
 /**
@@ -79,10 +81,13 @@ export class Table<T extends object> {
     this.#records.set(this.#keyOf(record), record)
   }
 
-  /** Records what has happened. A record that is not in the table is changed only for those who hold it. */
-  update(record: T, patch: Partial<T>): void {
+  /**
+   * Records what has happened. A record that is not in the table is changed only for those who hold it.
+   * @param isLasting see StateWriter.note()
+   */
+  update(record: T, patch: Partial<T>, isLasting?: true): void {
     if (Object.entries(patch).every(([name, value]) => isDeepStrictEqual(record[name as keyof T], value))) return
-    if (this.has(record)) this.#writer.note(this.#kind, this.#keyOf(record), { ...record, ...patch })
+    if (this.has(record)) this.#writer.note(this.#kind, this.#keyOf(record), { ...record, ...patch }, isLasting)
     this.#apply(record, patch)
   }
 

@@ -24,7 +24,7 @@ export class TaskTable extends NamedTable<TaskRecord> {
       else super.update(task, next.patch)
     } catch (error) {
       if (!isSure) throw error
-      super.update(task, next.patch)
+      super.update(task, next.patch, true)
     }
     if (this.has(task)) { for (const action of next.actions ?? []) this.onAction(task, action) }
     return true
@@ -34,7 +34,7 @@ export class TaskTable extends NamedTable<TaskRecord> {
     super.commit(task, patch)
   }
 
-  override update(task: TaskRecord, patch: TaskPatch): void {
-    super.update(task, patch)
+  override update(task: TaskRecord, patch: TaskPatch, isLasting?: true): void {
+    super.update(task, patch, isLasting)
   }
 }

@@ -178,7 +178,7 @@ export class Attachments {
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
     const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
     if (!leadOutside(left) && !isOnDefaultBridge(task)) await this.#egress.disconnect(task)
-    this.#parts.state.tasks.update(task, { endpoints: others(), ...withoutNetwork(task, endpoint.network) })
+    this.#parts.state.tasks.update(task, { endpoints: others(), ...withoutNetwork(task, endpoint.network) }, true)
     this.#parts.state.taps.delete(endpoint.portId)
     this.#networks.releaseAddress(endpoint.network, endpoint.address)
     writeTaskFiles(this.#parts, task) // its hosts file names its addresses
