@@ -31,7 +31,9 @@ export function define(command: Command): void {
       }
       const body = { name, labels: labelsOf(label), options: driverOptionsOf(opt) }
       for (const line of labelWarnings('volume', body)) complain(line)
-      print((await clientOf(command).createVolume(body)).name)
+      const created = await clientOf(command).createVolume(body)
+      for (const line of created.warnings ?? []) complain(line)
+      print(created.name)
     })
   addExample(command, 'tapmesh volume create --label team=blue data',
     'tapmesh volume create -o type=nfs -o o=addr=nas.example.com,nfsvers=4 -o device=:/export media',

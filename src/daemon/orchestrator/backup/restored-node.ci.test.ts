@@ -118,6 +118,28 @@ for (const [disk, names] of [['a new disk', ['volumes', 'used-volumes']], ['an o
   })
 }
 
+test('a standalone task does not create a volume that a restored node may have lost', async t => {
+  const { manager, untilEqual, worker } = await pair(t)
+  const { client, config } = manager
+  const run = (source?: string) =>
+    client.runTask({ command: ['sleep', '600'], networks: [{ network: 'host' }], mounts: [{ source, target: '/mnt' }] })
+  const backup = await backUp(manager)
+  await storeData(manager)
+  await untilEqual()
+  await worker.restart(async () => {
+    await manager.restart(async () => {
+      for (const name of ['volumes', 'used-volumes']) rmSync(`${config.paths.state}/${name}`, { recursive: true })
+      t.like(await restore(manager, backup), { code: 0 })
+    })
+    await t.throwsAsync(run('data'), { message: /^volume "data" does not exist on node1, which was restored/ })
+    await client.createVolume({ name: 'scratch' })
+    for (const source of ['scratch', undefined]) await t.notThrowsAsync(run(source))
+  })
+  await until(() => !isRestored(config.paths.state), 'the end of the restore')
+  await t.throwsAsync(run('data'), { message: /^the data of volume "data" is missing on node1/ })
+  await t.notThrowsAsync(run('new'))
+})
+
 test('a volume that was removed after the backup does not count as lost', async t => {
   const { manager, untilEqual } = await pair(t)
   const { client } = manager

@@ -21,7 +21,7 @@ async function nodeOf(t: ExecutionContext) {
   const at = fs.mkdtempSync(`${tmpdir()}/tapmesh-transfer-`)
   t.teardown(() => fs.rmSync(at, { recursive: true, force: true, maxRetries: 5 }))
   const { tasks } = memoryState()
-  const volumes = new Volumes({ config: { node: { name: 'node1' }, paths: { state: at, run: at } },
+  const volumes = new Volumes({ config: { node: { name: 'node1' }, paths: { state: at, run: at } }, log: { warn() {} },
     state: { tasks, link: null } })
   const { prepare } = Object.getPrototypeOf(volumes.store)
   volumes.store.prepare = ({ mode }) => prepare.call(volumes.store, { ...OWNER, mode }) // only root can give files away
@@ -230,4 +230,21 @@ test('no task starts on a volume that a service used and that has vanished, unti
   await lose()
   await volumes.remove('db')
   volumes.reserve(MOUNTS)()
+})
+
+test('a task gets no empty volume if the loss becomes known while it starts', async t => {
+  const { volumes } = await nodeOf(t)
+  const mounts = [{ type: 'volume', source: 'later', target: '/data' }] as const
+  volumes.reserve(mounts)
+  volumes.store.expect('later', { 'service/1': 1 })
+  await t.throwsAsync(volumes.settleFor({ mounts, service: null }, new Map()), { message: /"later" is missing/ })
+  t.deepEqual(volumes.store.lostNames(), ['later'])
+})
+
+test('creating a volume under the name of a lost one warns', async t => {
+  const { volumes } = await nodeOf(t)
+  volumes.store.expect('lost', { 'service/1': 1 })
+  const create = async () => (await volumes.create({ name: 'lost', labels: {} }, false, 0)).warnings
+  t.regex(String(await create()), /^the data of volume "lost" was missing on node1, and tasks now start without it; /)
+  t.is(await create(), undefined)
 })

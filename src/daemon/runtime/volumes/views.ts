@@ -15,6 +15,7 @@ export const volumeShape = z.strictObject({
   tasks: z.array(z.string()).describe('Names of the tasks on this node that use the volume, including stopped ones'),
   services: z.array(z.string()).optional()
     .describe('Names of the services whose current or previous spec mounts the volume; absent if there are none'),
+  warnings: z.array(z.string()).optional().describe('Only in the response that creates the volume, if there are any'),
 }).meta({ id: 'Volume' })
 /** A directory on this node that outlives tasks. */
 export interface VolumeView extends z.output<typeof volumeShape> {}

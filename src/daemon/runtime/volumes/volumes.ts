@@ -124,6 +124,8 @@ export class Volumes {
       }
       const isReplaced = prepared.has(source) && this.usersOf(source).every(name => name === task.name)
       if (found !== null && !isReplaced) continue
+      // The cluster's rows may have arrived since reserve().
+      if (!isOwn && labels[STORAGE_LABEL] !== 'disposable') this.#checkNotLost(source)
       await this.settle(source, { labels: kept, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
     }
   }
@@ -132,11 +134,20 @@ export class Volumes {
   reserve(mounts: TaskRecord['mounts']): () => void {
     const names = volumesOf({ mounts })
     for (const name of names) this.#checkNoTransfer(name)
-    const needed = mounts.filter(({ labels }) => labels?.[STORAGE_LABEL] !== 'disposable')
-    const lost = volumesOf({ mounts: needed }).find(name => this.store.isLost(name))
-    if (lost !== undefined) throw new NotFoundError(lostVolumeText(lost, this.#parts.config.node.name), { name: lost })
+    const needed = mounts.filter(({ isOwn, labels }) => isOwn !== true && labels?.[STORAGE_LABEL] !== 'disposable')
+    for (const name of volumesOf({ mounts: needed })) this.#checkNotLost(name)
     this.#reserved.add(names)
     return () => void this.#reserved.delete(names)
+  }
+
+  /** An empty volume would hide the loss, also from the services that have used the name. */
+  #checkNotLost(name: string): void {
+    const { config: { node }, state: { link } } = this.#parts
+    if (this.store.isLost(name)) throw new NotFoundError(lostVolumeText(name, node.name), { name })
+    if (link?.replica.state !== 'restored' || this.store.find(name) !== null) return
+    throw new NotFoundError(`volume "${name}" does not exist on ${node.name}, which was restored and does not know yet `
+      + 'whether it had data there; try again when it has reached another node, or create an empty volume with '
+      + `\`tapmesh volume create ${name}\``, { name })
   }
 
   /**
@@ -182,6 +193,7 @@ export class Volumes {
     const problem = storageProblem(options ?? found?.options, labels)
     if (problem !== null) throw new UsageError(`volume "${name}": ${problem}`, { name })
     if (found === null) this.#checkNoTransfer(name)
+    const wasLost = this.store.isLost(name)
     if (found === null) await this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
     else if (options !== undefined && !isSame(found.options, options)) {
       throw new ConflictError(this.#otherOptions(name, found), { name })
@@ -189,7 +201,12 @@ export class Volumes {
       // The volume of a running service cannot be created again, so this label alone applies to an existing one.
       await this.store.describe(name, { ...found, labels: { ...found.labels, [STORAGE_LABEL]: labels[STORAGE_LABEL]! } })
     }
-    return this.get(name)
+    if (!wasLost) return this.get(name)
+    const { config: { node }, log } = this.#parts
+    log.warn({ volume: name }, 'replaced a volume whose data is missing with a new one')
+    const warning = `the data of volume "${name}" was missing on ${node.name}, and tasks now start without it; to restore `
+      + `it, stop them and run \`tapmesh volume rm ${name}\` and \`tapmesh volume import ${name} FILE\``
+    return { ...this.get(name), warnings: [warning] }
   }
 
   /** @param prepared null for an empty volume */
