@@ -197,6 +197,38 @@ test('neither a fast clock nor an incomplete copy moves the watermarks', t => {
   }
 })
 
+/** The members have the same rows and times as this node, every hour. */
+function agreeFor(a, hours) {
+  for (let hour = 0; hour < hours; hour += 1) {
+    for (const name of 'bc') report(a, name, timesOf(a))
+    a.leap(HOUR_MS)
+  }
+}
+
+test('after clocks that were ahead, a later backup is outdated before a deletion is forgotten', t => {
+  const a = started({ commonMs: day(365), forgottenMs: day(365) - WATERMARK_LAG_MS })
+  agreeFor(a, 2)
+  const backup = timesOf(a)
+  a.write(SPECS, 'k', null)
+  agreeFor(a, 23)
+  t.is(a.tables.sizes().tombstones, 1)
+  const restored = started(backup)
+  report(restored, 'b', timesOf(a), { differs: SPECS })
+  t.true(restored.tables.isOutdated)
+})
+
+test('times that are ahead wait for a silent member, never go back, and are overtaken by the clocks', t => {
+  const ahead = { commonMs: day(1), forgottenMs: day(1) - WATERMARK_LAG_MS }
+  const a = started(ahead)
+  for (const _ of [1, 2, 3]) {
+    report(a, 'b', ahead)
+    a.leap(HOUR_MS)
+  }
+  t.deepEqual(timesOf(a), ahead)
+  agreeFor(a, 5 * 24 - 2)
+  t.is(timesOf(a).commonMs, day(5))
+})
+
 test('the only node forgets deletions, but gains no proof against other copies', t => {
   const a = new Bench('a')
   for (const text of ['x', null]) a.write(SPECS, 'k', text)

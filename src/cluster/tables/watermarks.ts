@@ -12,6 +12,9 @@
 // Neither advances while a member is missing, so absence cannot put one node's `commonMs` below another's `forgottenMs`.
 // A copy for which that does hold is outdated. The others refuse its old rows, and it marks them stale until a complete
 // copy whose `commonMs` covers them shows which still exist. If no member has such a copy, it keeps them all.
+//
+// Neither goes back, because the other nodes would take such a copy for outdated. So after clocks that were ahead have
+// been corrected, both advance with the running time, and more slowly than the clocks, until those have caught up.
 import { HAS_WATERMARKS, type Header, INCOMPLETE, STEADY } from './codec.ts'
 import { EPOCHS_TABLE, isDead } from './epochs.ts'
 import type { ReplicaMeta } from './events.ts'
@@ -24,6 +27,8 @@ import { TOMBSTONE_MS } from './tombstones.ts'
 
 /** `forgottenMs` trails by this much, which covers stamps of slow clocks and times that are not saved yet. */
 export const WATERMARK_LAG_MS = TOMBSTONE_MS / 2
+/** The pace of times that are ahead of the clocks. At this pace, the lag still ends well before a tombstone does. */
+const AHEAD_PACE = 0.75
 /** The times travel as the digest of a table of this name, in seconds. Earlier releases skip unknown tables. */
 const WATERMARK_ROOT = 'watermarks'
 
@@ -38,6 +43,8 @@ type Report = Readonly<{
   coversMs: number
   /** When its lasting tables last equalled these, by the slower of the two clocks. */
   equalMs: number
+  /** The same time as a value for `commonMs`, which differs only while that is ahead of the clocks. */
+  matchMs: number
 }>
 
 type Context = Readonly<{
@@ -75,6 +82,8 @@ export class Watermarks {
   #commonMs: number
   #forgottenMs: number
   #awayMs: number
+  /** See #pacedMs(). */
+  #paceStartMs = -Infinity
 
   constructor(context: Context, meta: ReplicaMeta | undefined) {
     this.#context = context
@@ -118,8 +127,10 @@ export class Watermarks {
   noteDigest(owner: Owner, header: Header, roots: readonly Root[], isMatch: boolean): void {
     const times = timesOf(roots)
     const coversMs = times?.commonMs ?? (this.isOutdated && isSteadyLegacy(header) ? wholeSeconds(header.wallMs) : 0)
-    const equalMs = isMatch ? Math.min(this.#context.agreedMs, header.wallMs) : this.#reports.get(owner)?.equalMs ?? 0
-    this.#reports.set(owner, { epoch: header.epoch, times, coversMs, equalMs })
+    const before = this.#reports.get(owner)
+    const equalMs = isMatch ? Math.min(this.#context.agreedMs, header.wallMs) : before?.equalMs ?? 0
+    const matchMs = isMatch ? this.#pacedMs(equalMs) : before?.matchMs ?? 0
+    this.#reports.set(owner, { epoch: header.epoch, times, coversMs, equalMs, matchMs })
     // A node that is outdated itself could not end the repair.
     if (times !== null && times.forgottenMs <= times.commonMs) {
       if (times.forgottenMs > Math.max(this.#commonMs, this.#forgottenMs)) this.#markStale(times.forgottenMs)
@@ -144,10 +155,10 @@ export class Watermarks {
   advance(isMissingAny: boolean): void {
     const reports = this.#members().map(member => this.#reports.get(member))
     if (this.isOutdated || reports.length === 0 || !reports.every(report => report !== undefined)) return
-    const equalMs = wholeSeconds(Math.min(...reports.map(report => report.equalMs)))
-    this.#commonMs = Math.max(this.#commonMs, equalMs)
+    const matchMs = wholeSeconds(Math.min(...reports.map(report => report.matchMs)))
+    this.#commonMs = Math.max(this.#commonMs, matchMs)
     if (isMissingAny || this.#context.runMs < WATERMARK_LAG_MS) return
-    const reportedMs = Math.min(equalMs, ...reports.map(({ times }) => times?.commonMs ?? Infinity))
+    const reportedMs = Math.min(matchMs, ...reports.map(({ times }) => times?.commonMs ?? Infinity))
     this.#forgottenMs = Math.max(this.#forgottenMs, reportedMs - WATERMARK_LAG_MS)
   }
 
@@ -200,6 +211,17 @@ export class Watermarks {
   /** This copy has dropped rows that were not deleted, so it proves nothing any more. */
   reset(): void {
     this.#commonMs = this.#forgottenMs = 0
+  }
+
+  /** The time of the clocks, unless `commonMs` is ahead of it. */
+  #pacedMs(clockMs: number): number {
+    if (this.#commonMs <= clockMs) {
+      this.#paceStartMs = -Infinity
+      return clockMs
+    }
+    const pacedMs = AHEAD_PACE * this.#context.runMs
+    this.#paceStartMs = Math.max(this.#paceStartMs, this.#commonMs - pacedMs)
+    return this.#paceStartMs + pacedMs
   }
 
   #members(): Owner[] {
