@@ -26,7 +26,7 @@ import { type FlowStore, openFlowStore } from './flow-store.ts'
 import { SealingStore } from './sealing-store.ts'
 import type { OnWarning } from './journal.ts'
 import {
-  type GsoTun, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
+  type GsoDevice, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
 import { PolicyStore } from './policy-store.ts'
 import type { TapChanges } from './taps.ts'
@@ -162,8 +162,8 @@ export class Datapath {
   }
 
   /** null: the workers segment all GSO packets themselves. */
-  setGsoTun(tun: GsoTun | null): void {
-    for (const worker of this.#workers) worker.send({ type: 'gso-tun', tun })
+  setGsoDevice(device: GsoDevice | null): void {
+    for (const worker of this.#workers) worker.send({ type: 'gso-device', device })
   }
 
   /** Through the tunnel, as frames go. */

@@ -11,7 +11,7 @@ import { HUGE_PAGE_BYTES, makeArena, makeHugePage } from '../../kernel/io/arena.
 import { DualStackPort } from '../../kernel/io/dual-stack-port.ts'
 import { Epoll } from '../../kernel/io/epoll.ts'
 import { wake } from '../../kernel/io/eventfd.ts'
-import { GsoTunPort } from '../../kernel/io/gso-tun-port.ts'
+import { GsoDevicePort } from '../../kernel/io/gso-device-port.ts'
 import { IdleCompaction, makeHeapCompact } from '../../kernel/io/idle-compaction.ts'
 import { Ipv6Vteps, isUnknownSender } from '../../kernel/io/ipv6-vteps.ts'
 import type { Underlay } from '../../kernel/io/port.ts'
@@ -50,7 +50,7 @@ import { type SealedTunnel, Sealing } from '../../path/sealing/associations.ts'
 import { measureUsage } from '../../path/shares/usage.ts'
 import { makeTrace } from '../../path/trace/memory.ts'
 import { warmTrace } from '../../path/trace/warm.ts'
-import type { FromWorker, GsoTun, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
+import type { FromWorker, GsoDevice, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
 
 assert(parentPort !== null, 'packet-thread.ts is started as a worker')
 const control = parentPort
@@ -91,7 +91,7 @@ const plane = makePlane({
 })
 plane.trace.senderNames[0] = udpArea6?.receive.names ?? 0
 const { underlay } = plane
-const gsoPort = new GsoTunPort(ring, vteps)
+const gsoPort = new GsoDevicePort(ring, vteps)
 const probeAt = makeRoom(ring, PROBE_ROOM_BYTES)
 const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
 const epoll = new Epoll(ring, spec.spinMicros)
@@ -194,7 +194,7 @@ function takeMessages(): boolean {
     else if (message.type === 'error') errorFromHost(plane, message.packet)
     else if (message.type === 'warm-trace') warmTrace(plane)
     else if (message.type === 'watch') adoptWatch(plane, message.spec)
-    else if (message.type === 'gso-tun') useGsoTun(message.tun)
+    else if (message.type === 'gso-device') useGsoDevice(message.device)
     else if (message.type === 'faults') faults.set(message.rules)
     else if (message.type === 'private-peers') usePrivatePeers(message.peers)
     else if (message.type === 'round-trips') useRoundTrips(message.roundTrips)
@@ -220,9 +220,9 @@ function useRoundTrips(roundTrips: RoundTrips): void {
   if (plane.queueing !== null) plane.queueing.sockets.roundTrips = roundTrips
 }
 
-function useGsoTun(tun: GsoTun | null): void {
-  if (tun !== null) gsoPort.spec = tun
-  plane.gso = tun && { port: gsoPort, underlay, probeAt, isForced: tun.isForced, words: tun.words,
+function useGsoDevice(device: GsoDevice | null): void {
+  if (device !== null) gsoPort.spec = device
+  plane.gso = device && { port: gsoPort, underlay, probeAt, isForced: device.isForced, words: device.words,
     worker: spec.worker, workers: spec.workers }
 }
 

@@ -4,7 +4,7 @@ import { TapmeshError } from '../../base/errors.ts'
 import type { TapFeatures } from '../../kernel/device/features.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
 import { makeWake, wake } from '../../kernel/io/eventfd.ts'
-import type { GsoTunSpec } from '../../kernel/io/gso-tun-port.ts'
+import type { GsoDeviceSpec } from '../../kernel/io/gso-device-port.ts'
 import type { HandleChange } from '../../kernel/io/ipv6-vteps.ts'
 import type { Scheduling } from '../../kernel/io/priority.ts'
 import type { UnderlaySockets } from '../../kernel/io/underlay.ts'
@@ -74,7 +74,7 @@ export type WorkerTaps = Readonly<{
 }>
 
 /** The TAP for tunnel GSO, and the state that the workers share. The main thread owns the descriptor. */
-export type GsoTun = GsoTunSpec & Readonly<{ isForced: boolean; words: Int32Array }>
+export type GsoDevice = GsoDeviceSpec & Readonly<{ isForced: boolean; words: Int32Array }>
 
 export type ToWorker =
   /** `tunnels` null: as before. */
@@ -86,7 +86,7 @@ export type ToWorker =
   | { type: 'handles'; changes: readonly HandleChange[] }
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive' | 'usage'; ask: number }
-  | { type: 'gso-tun'; tun: GsoTun | null }
+  | { type: 'gso-device'; device: GsoDevice | null }
   | { type: 'watch'; spec: WatchSpec | null }
   | { type: 'warm-trace' }
   | { type: 'stop' }

@@ -3,8 +3,8 @@
 import { AbsentError, messageOf } from '../../../base/errors.ts'
 import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
-import { openGsoTun } from '../../../kernel/device/gso-tun.ts'
-import { GSO_DEVICE_MAC } from '../../../kernel/io/gso-tun-port.ts'
+import { openGsoDevice } from '../../../kernel/device/gso-device.ts'
+import { GSO_DEVICE_MAC } from '../../../kernel/io/gso-device-port.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import {
@@ -68,7 +68,7 @@ export class TunnelGso implements HostFeature {
     try {
       if (this.#fd >= 0 && !host.deviceNames.has(GSO_DEVICE)) await this.#close()
       if (this.#fd >= 0) return
-      this.#fd = openGsoTun(GSO_DEVICE)
+      this.#fd = openGsoDevice(GSO_DEVICE)
       switchIpv6Off(GSO_DEVICE)
     } catch (error) {
       this.#setUnavailable(messageOf(error))
@@ -136,7 +136,7 @@ export class TunnelGso implements HostFeature {
     const [ipv4, ipv6] = [this.#socketsOf(4), hasIpv6 ? this.#socketsOf(6) : undefined]
     const words = makeGsoMemory(config.plane.workers)
     this.#given = { datapath, words, hasIpv6 }
-    datapath.setGsoTun({ fd: this.#fd, ttl: config.underlay.ttl, isForced: config.plane.tunnelGso === 'on', words,
+    datapath.setGsoDevice({ fd: this.#fd, ttl: config.underlay.ttl, isForced: config.plane.tunnelGso === 'on', words,
       ipv4: ipv4 === undefined ? null : { address: vtepNumber(ipv4.address) | 0, ports: ipv4.ports,
         bulkPorts: ipv4.bulk?.ports },
       ipv6: ipv6 === undefined ? null : { address: Uint8Array.from(octetsOfIp(ipv6.address)), ports: ipv6.ports,
@@ -154,7 +154,7 @@ export class TunnelGso implements HostFeature {
     const datapath = this.#given?.datapath
     this.#given = null
     if (datapath === this.#parts.plane.datapath) {
-      datapath.setGsoTun(null)
+      datapath.setGsoDevice(null)
       await datapath.caughtUp()
     }
     if (this.#fd >= 0) closeDescriptor(this.#fd)

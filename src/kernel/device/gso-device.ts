@@ -1,11 +1,11 @@
-// Creates the device through which whole VXLAN GSO packets enter the host's stack; io/gso-tun-port.ts writes to it.
+// Creates the device through which whole VXLAN GSO packets enter the host's stack; io/gso-device-port.ts writes to it.
 // It is a TAP, because Linux rejects a tunnel GSO packet that has no room for an outer Ethernet header.
 import { AbsentError, KernelError } from '../../base/errors.ts'
 import {
   EINVAL, IFF_NO_PI, IFF_TAP, IFF_VNET_HDR, O_CLOEXEC, O_NONBLOCK, O_RDWR, TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO_ECN,
   TUN_F_UDP_TUNNEL_GSO, TUN_F_UDP_TUNNEL_GSO_CSUM, TUNSETIFF, TUNSETOFFLOAD, TUNSETVNETHDRSZ,
 } from '../constants.ts'
-import { TUNNEL_VNET_BYTES } from '../io/gso-tun-port.ts'
+import { TUNNEL_VNET_BYTES } from '../io/gso-device-port.ts'
 import { close, ioctl, ioctlValue, open } from '../syscalls.ts'
 
 const IFNAME_BYTES = 16
@@ -16,7 +16,7 @@ const OFFLOADS = TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO_ECN | TUN_F_UDP_TUNNEL_GSO 
  * The device is not persistent: the kernel removes it with the returned descriptor.
  * @throws AbsentError before Linux 6.17; KernelError EBUSY if another process has a device of this name
  */
-export function openGsoTun(name: string): number {
+export function openGsoDevice(name: string): number {
   const check = (call: string, result: number): number => {
     if (result < 0) throw new KernelError(call, -result, { device: name })
     return result

@@ -34,7 +34,7 @@ const TUNNEL_BYTES = UDP_HEADER_OCTETS + VXLAN_HEADER_OCTETS
 /** The outer source address, and the source ports of the sending sockets. */
 type Source<Address> = Readonly<{ address: Address; ports: readonly number[]; bulkPorts?: readonly number[] | undefined }>
 
-export type GsoTunSpec = Readonly<{
+export type GsoDeviceSpec = Readonly<{
   fd: number
   /** null: the device cannot send in this family. */
   ipv4: Source<number> | null
@@ -42,8 +42,8 @@ export type GsoTunSpec = Readonly<{
   ttl: number
 }>
 
-export class GsoTunPort implements GsoPort {
-  spec: GsoTunSpec = { fd: -1, ipv4: null, ipv6: null, ttl: 0 }
+export class GsoDevicePort implements GsoPort {
+  spec: GsoDeviceSpec = { fd: -1, ipv4: null, ipv6: null, ttl: 0 }
   readonly #vteps: Ipv6Vteps
   readonly #ring: Ring
   readonly #low: number
