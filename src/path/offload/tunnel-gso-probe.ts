@@ -56,7 +56,7 @@ export function sendHellos(plane: Plane, sender: GsoSender, member: number, nonc
   sendScratch(plane, member, HELLOS)
 }
 
-/** Returns the payload bytes. A failed write shows as a lost probe. */
+/** Returns the payload bytes, or -errno if the device refuses the write. */
 export function sendProbe(plane: Plane, sender: GsoSender, member: number, flow: number, nonce: number): number {
   const { tables } = plane
   const { view } = plane.ring
@@ -72,9 +72,9 @@ export function sendProbe(plane: Plane, sender: GsoSender, member: number, flow:
   view.setUint16(at + TCP + TCP_CHECKSUM_FIELD,
     foldSum(pseudoSumIpv4(view, ip, PROTOCOL_TCP, TCP_HEADER_OCTETS + payload)))
   writeVirtioGso(view, sender.probeAt, GSO_TCPV4, size, HEAD_BYTES, TCP, TCP_CHECKSUM_FIELD)
-  sender.port.send(destinationOf(plane, member), memberWord(tables, member, MEMBER_PORT), flow, 0,
+  const result = sender.port.send(destinationOf(plane, member), memberWord(tables, member, MEMBER_PORT), flow, 0,
     at - VXLAN_HEADER_OCTETS, sender.probeAt, at, HEAD_BYTES + payload, HEAD_BYTES)
-  return payload
+  return result < 0 ? result : payload
 }
 
 export function isGsoProbe(view: DataView, vni: number, at: number, bytes: number): boolean {

@@ -12,6 +12,7 @@ export const REFUSED = 3
 export const LOST = 4
 export const NO_GAIN = 5
 export const NO_FAMILY = 6
+export const NOT_SENT = 7
 
 // After the header, each member has its last verdict, then a row for each worker.
 const HEAD_MEMBERS = 0

@@ -13,7 +13,7 @@ import { specOf, superFrame } from './superpacket.test-kit.ts'
 import { FAILURES_MAX, LEASE_MS, PROBE_INTERVAL_MS, RETRY_MS, sendWhole } from './tunnel-gso.ts'
 import { PROBE_ROOM_BYTES } from './tunnel-gso-probe.ts'
 import {
-  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
+  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, NOT_SENT, PASSED, REFUSED,
 } from './tunnel-gso-state.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
@@ -121,7 +121,7 @@ const CASES: [name: string, verdict: number, change: Partial<Pair>, options?: Op
   ['the same link with the setting on', PASSED, { link: 'single' }, { isForced: true }],
   ['a firewall', LOST, { link: 'lost' }],
   ['a link that damages a segment', LOST, { link: 'damaged' }],
-  ['a device that is down', LOST, { writeResult: -5 }],
+  ['a device that is down', NOT_SENT, { writeResult: -5 }],
   ['a family that the device cannot forward', NO_FAMILY, { hasFamily: false }, { isForced: true }],
   ['an older node', NO_REPLY, { replies: false }],
   ['an older node with the setting on', NO_REPLY, { replies: false }, { isForced: true }],

@@ -19,7 +19,7 @@ import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { isLeftPartial } from './partial-checksum.ts'
 import { HELLOS, sendHellos, sendProbe } from './tunnel-gso-probe.ts'
 import {
-  FORCED, type GsoSender, LOST, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, PEER_ADDRESS, PEER_BATCHED, PEER_BYTES,
+  FORCED, type GsoSender, LOST, NO_FAMILY, NO_GAIN, NO_REPLY, NOT_SENT, PASSED, PEER_ADDRESS, PEER_BATCHED, PEER_BYTES,
   PEER_EXPECTED, PEER_FAILURES, PEER_LEASED, PEER_LEASED_MS, PEER_NONCE, PEER_PHASE, PEER_RECEIVED, PEER_SENT_MS,
   PEER_SOCKETS_BATCH, PEER_WORDS, peerAt, PHASE_HELLO, PHASE_IDLE, PHASE_PROBE, PROBING, REFUSED, setVerdict,
 } from './tunnel-gso-state.ts'
@@ -126,6 +126,7 @@ function probe(plane: Plane, sender: GsoSender, member: number, peer: number, fl
     words[peer + PEER_SOCKETS_BATCH] = words[peer + PEER_BATCHED]!
     const nonce = beginPhase(plane, words, peer, PHASE_PROBE, nowMs)
     words[peer + PEER_EXPECTED] = sendProbe(plane, sender, member, flow, nonce)
+    if (words[peer + PEER_EXPECTED]! < 0) return NOT_SENT
   }
   return PROBING
 }

@@ -8,7 +8,7 @@ import { GSO_DEVICE_MAC } from '../../../kernel/io/gso-device-port.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import {
-  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
+  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, NOT_SENT, PASSED, REFUSED,
 } from '../../../path/offload/tunnel-gso-state.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { Datapath } from '../../../overlay/workers/datapath.ts'
@@ -31,6 +31,7 @@ const REASONS: Readonly<Record<number, string>> = {
   [NO_REPLY]: 'no reply to the probe, as from an older node or another VXLAN implementation',
   [REFUSED]: 'the peer has another MTU, or plane.tcpSegmentation is false there',
   [LOST]: `the probe was lost; check that the firewall forwards packets from ${GSO_DEVICE}`,
+  [NOT_SENT]: `the kernel refused the probe; check that ${GSO_DEVICE} is up`,
   [NO_GAIN]: 'slower on this link, where only the sockets keep packets batched',
   [NO_FAMILY]: 'IPv4 requires underlay.udpChecksum, and IPv6 a kernel with force_forwarding',
 }
