@@ -230,6 +230,31 @@ lab.test('a start after kill -9 deletes only what the killed process had created
   await one.until("String(overlay.endpoints().map(({ address }) => address).sort()) === '10.9.0.11,10.9.0.24'")
 })
 
+lab.test('a failed packet worker is reported, closes the overlay, and leaves the process able to open', async t => {
+  await two.run('overlay.close()')
+  await two.run("void process.once('worker', worker => globalThis.worker = worker)")
+  await two.run('open()')
+  await two.run(JOIN)
+  await two.run("overlay.attach('b', { address: '10.9.0.25' })")
+  await two.run("overlay.attach('kept', { address: '10.9.0.26', existing: true })")
+  await reaches('node1', 'a', '10.9.0.25')
+  await two.run('void worker.terminate()')
+  // The worker sleeps in a system call until a packet arrives.
+  await until('the worker has ended', async () => !await pings('node1', 'a', '10.9.0.25'))
+  t.match(await two.until('events.find(({ isFatal }) => isFatal)'),
+    { type: 'error', error: { code: 'TM_PLANE', message: /packet worker exited unexpectedly/ } })
+  await t.rejects(two.run('overlay.peers()'), /^TM_CLOSED/)
+  await one.until("overlay.peers()[0].state === 'left' && overlay.endpoints().length === 1")
+  await two.run('overlay.close()')
+  t.same(await namespaces('node2'), ['kept', 'reused', 'tm-task'])
+  t.same(await links('node2', 'kept'), ['lo'])
+
+  await two.run('open()')
+  await two.run(JOIN)
+  await two.run("overlay.attach('b', { address: '10.9.0.25' })")
+  await reaches('node1', 'a', '10.9.0.25')
+})
+
 lab.test('close leaves nothing, the process can open again, and then exits by itself', async t => {
   const descriptors = "process.getBuiltinModule('fs').readdirSync('/proc/self/fd').length"
   const use = `(async () => { await ${JOIN}; await overlay.attach('b', { address: '10.9.0.21' });
