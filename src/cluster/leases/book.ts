@@ -117,6 +117,11 @@ export class LeaseBook {
       nextMs: this.#due.nextMs }
   }
 
+  /** Makes the next step visit a network whose last one has failed. */
+  retry(networkId: string): void {
+    this.#due.mark(networkId)
+  }
+
   /** The manager that gives the addresses of a network now; null if none is here. */
   allocatorOf(networkId: string): string | null {
     return allocatorOf(networkId, [...this.#facts.nodes.values()])

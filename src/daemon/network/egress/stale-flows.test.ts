@@ -19,7 +19,7 @@ replacements.set('kernel/firewall/conntrack.ts', {
     kernel.flows = kernel.flows.filter(one => !matches(one))
   },
 })
-const { PAUSE_MS_MIN, StaleFlows } = await importCopy<typeof import('./stale-flows.ts')>(
+const { PAUSE_MS_MIN, RETRIED_MAX, StaleFlows } = await importCopy<typeof import('./stale-flows.ts')>(
   'daemon/network/egress/stale-flows.ts',
 )
 
@@ -39,9 +39,9 @@ function startNode(wayOut = NETWORK, more: { device: string; address: string; pr
   const [clock, state] = [new FakeClock(), memoryState({ wayOut, networks: [PODS] })]
   const hostAddresses = () => [...[HOST, OTHER_HOST_ADDRESS].map(address => ({ device: 'eth0', address, prefix: 24 })),
     { device: 'eth0', address: 'fe80::1', prefix: 64 }, ...more]
-  const flows = new StaleFlows(
-    withLoops({ clock, state, hostAddresses, log: pino({ level: 'silent' }), reconciler: { async settled() {} } }),
-  )
+  const parts = withLoops({ clock, state, hostAddresses, log: pino({ level: 'silent' }),
+    modules: { missing: new Set<string>() }, reconciler: { async settled() {} } })
+  const flows = new StaleFlows(parts)
   flows.start()
   const run = (address: string, fields = {}): TaskRecord => {
     const task = { id: address, name: address, endpoints: [], wayOut: { address }, ...fields } as unknown as TaskRecord
@@ -53,7 +53,7 @@ function startNode(wayOut = NETWORK, more: { device: string; address: string; pr
     clock.advance(ms)
     await turn()
   }
-  return { flows, state, run, stop, pass }
+  return { ...parts, flows, run, stop, pass }
 }
 
 test.serial("a stopped task's entries go in both families, and those of others stay", async t => {
@@ -137,6 +137,33 @@ test.serial('a task starts although the table cannot be read', async t => {
   stop(run('172.18.0.3'))
   await flows.clearFor(run('172.18.0.3'))
   t.deepEqual([kernel.dumps, state.wayOut!.freedAddresses], [1, undefined])
+})
+
+test.serial('a pass that fails is reported and repeated, but not for an address that is in use again', async t => {
+  const { flows, loops, pass, run, stop } = startNode()
+  kernel.isBroken = true
+  t.teardown(() => void (kernel.isBroken = false))
+  for (const address of ['172.18.0.3', '172.18.0.4']) stop(run(address))
+  await pass(0)
+  t.like(loops.faults(), [{ what: 'delete stale conntrack entries', error: { message: 'no conntrack' } }])
+  await flows.clearFor(run('172.18.0.4'))
+  const live = flow('172.18.0.4', PEER, { shown: HOST })
+  Object.assign(kernel, { isBroken: false, flows: [flow('172.18.0.3', PEER, { shown: HOST }), live] })
+  await pass(PAUSE_MS_MIN)
+  t.deepEqual([kernel.flows, loops.faults()], [[live], []])
+})
+
+test.serial('failing passes keep a bounded amount of work, and none without the kernel module', async t => {
+  const { loops, modules, pass, run, state, stop } = startNode()
+  kernel.isBroken = true
+  t.teardown(() => void (kernel.isBroken = false))
+  for (let n = 0; n < RETRIED_MAX; n += 1) stop(run(`172.18.${1 + (n >> 8)}.${n & 255}`))
+  await pass(0)
+  stop(run('172.18.0.3'))
+  t.is(state.wayOut!.freedAddresses!.length, RETRIED_MAX + 2)
+  modules.missing.add('conntrack')
+  await pass(PAUSE_MS_MIN)
+  t.deepEqual([state.wayOut!.freedAddresses, loops.faults()], [undefined, []])
 })
 
 test.serial("publishing a service's port deletes the entries of tasks that sent to it before", async t => {

@@ -17,7 +17,7 @@ import { address6Of } from '../networks/gateway-subnet.ts'
 import type { Needs } from '../parts.ts'
 
 type Parts =
-  & Needs<'clock' | 'log' | 'loops' | 'state'>
+  & Needs<'clock' | 'loops' | 'modules' | 'state'>
   & Readonly<{ reconciler: Readonly<{ settled(): Promise<void> }>; hostAddresses: () => readonly HostAddress[] }>
 
 export type ServicePort = Pick<BoundPort, 'protocol' | 'published'>
@@ -25,6 +25,8 @@ export type ServicePort = Pick<BoundPort, 'protocol' | 'published'>
 /** The pause after a pass is this long, or PAUSE_FACTOR times as long as the pass, unless a task waits for the next. */
 export const PAUSE_MS_MIN = 1000
 const PAUSE_FACTOR = 10
+/** While passes fail, only so many of the newest addresses and ports wait for the next one. */
+export const RETRIED_MAX = 1024
 const LOOPBACK = parsePrefix('127.0.0.0/8')
 
 export class StaleFlows {
@@ -70,7 +72,17 @@ export class StaleFlows {
       (!task.complete && task.wayOut !== null
         && this.#publishing.get(task.wayOut)?.some(({ protocol }) => protocol === 'udp') === true)
       || (this.#freed.size > 0 && this.#addressesOf(task).some(address => this.#freed.has(address)))
-    if (isNeeded()) await this.#turns.run(async () => isNeeded() && this.#pass())
+    if (!isNeeded()) return
+    await this.#turns.run(async () => {
+      try {
+        if (isNeeded()) await this.#pass()
+      } catch (error) {
+        // The task starts nevertheless, so a retry would delete its own entries.
+        for (const address of this.#addressesOf(task)) this.#freed.delete(address)
+        this.#save()
+        this.#loop.fail(error)
+      }
+    })
   }
 
   /** Call it when the host has started to route these ports to the ingress device. */
@@ -120,9 +132,8 @@ export class StaleFlows {
     else await this.#pass()
   }
 
-  /** Never rejects: a task starts even if the table cannot be read. */
   async #pass(): Promise<void> {
-    const { clock, log, reconciler } = this.#parts
+    const { clock, modules, reconciler } = this.#parts
     const [freed, publishing, steered] = [[...this.#freed], [...this.#publishing], [...this.#steered]]
     if (freed.length + publishing.length + steered.length === 0) return
     await reconciler.settled() // or the old rules would create the same entries again
@@ -131,8 +142,10 @@ export class StaleFlows {
       const tests = [this.#testOfAddresses(freed), this.#testOfPorts(publishing.flatMap(([, ports]) => ports)),
         this.#testOfSteered(steered)]
       await deleteFlows(flow => this.#phase !== 'stopped' && tests.some(isStale => isStale(flow)))
-    } catch (err) {
-      log.warn({ err }, 'failed to delete stale conntrack entries; some peers may not reach restarted tasks')
+    } catch (error) {
+      for (const work of [this.#freed, this.#publishing, this.#steered]) keepNewest(work, RETRIED_MAX)
+      // A missing module is reported by itself, and no retry helps.
+      if (!modules.missing.has('conntrack')) throw error
     }
     if (this.#phase === 'stopped') return
     for (const address of freed) this.#freed.delete(address)
@@ -195,4 +208,8 @@ export class StaleFlows {
         ? isLost('udp', original, reply.source) || isLost('udp', reply, original.source)
         : protocol === PROTOCOL_TCP && !hasReply && isLost('tcp', original, reply.source)
   }
+}
+
+function keepNewest(all: Set<unknown> | Map<unknown, unknown>, count: number): void {
+  for (const key of [...all.keys()].slice(0, -count)) all.delete(key)
 }

@@ -5,10 +5,10 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { LimitError } from '../../../base/errors.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
-import { EVERY_SECOND } from '../../../base/loop.ts'
+import { DEFAULT_BACKOFF, EVERY_SECOND, type Loops } from '../../../base/loop.ts'
 import { withLoops } from '../../../base/loop.test-kit.ts'
 import { runFileInVirtualTime } from '../../../base/virtual-time.test-kit.ts'
-import { FREE_DELAY_MS } from '../../../cluster/leases/allocator.ts'
+import { FREE_DELAY_MS, NetworkLeases } from '../../../cluster/leases/allocator.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { TABLE_LEASE, TABLE_REQUEST, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
@@ -89,6 +89,7 @@ class World {
 
 class Node {
   readonly leases: Leases
+  readonly loops: Loops
   readonly state = memoryState()
   readonly replica = replicaIn()
 
@@ -101,10 +102,11 @@ class Node {
       write: (writes: readonly Write[]) => world.write(nodeId, writes),
     } as unknown as ClusterLink
     this.state.set({ link })
-    const parts = { log: pino({ level: 'silent' }), state: this.state, clock: world.clock,
-      config: { addresses: { restSeconds: REST_SECONDS } } }
+    const parts = withLoops({ log: pino({ level: 'silent' }), state: this.state, clock: world.clock,
+      config: { addresses: { restSeconds: REST_SECONDS } } })
+    this.loops = parts.loops
     const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm', ...world.records.networks.get('net') }) }
-    this.leases = new Leases(withLoops(parts), networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
+    this.leases = new Leases(parts, networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
   }
 
   /** As `tapmesh run` does it; answers the address. */
@@ -371,4 +373,24 @@ test('a refused request fails its command, and a refused background write is rep
   world.fullTable = null
   world.clock.advance(EVERY_SECOND.firstMs)
   t.is(world.records.requests.size, 0)
+})
+
+test.serial('a network whose allocation fails is reported, and tried again without another change', async t => {
+  const world = new World(t, '10.0.1.0/24', { m: 'manager' })
+  const { loops } = world.nodes.get('m')!
+  const { step } = NetworkLeases.prototype
+  const repair = (): void => void (NetworkLeases.prototype.step = step)
+  t.teardown(repair)
+  NetworkLeases.prototype.step = () => {
+    throw new Error('it broke')
+  }
+  scale(world, 1)
+  for (const ms of [0, DEFAULT_BACKOFF.firstMs, 0]) {
+    await world.pass(ms)
+    t.like(loops.faults(), [{ what: 'allocate addresses', error: { message: 'network "mynet": it broke' } }])
+  }
+  repair()
+  await world.pass(DEFAULT_BACKOFF.maxMs)
+  t.deepEqual(loops.faults(), [])
+  t.true(Object.values(world.held()).includes('10.0.1.2'))
 })

@@ -3,7 +3,7 @@
 // decides which keys to hold.
 import { randomBytes } from 'node:crypto'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
-import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
+import { type Backoff, EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
 import { noticeOf } from '../../../cluster/identity/keyring.ts'
@@ -31,8 +31,8 @@ import type { SealingView } from '../../store/records/views.ts'
 
 /** How often to check for a new key ring and for keys to discard, while this node has or needs any. */
 const LOOK_MS = 1000
-/** The delay between two requests for one key. The first may have overtaken the row that entitles this node to it. */
-const AGAIN_MS = { first: 100, max: 5000 }
+/** The first request for a key may have overtaken the row that entitles this node to it. */
+const FETCH_BACKOFF: Backoff = { firstMs: 100, maxMs: 5000 }
 const CALL_MS = 3000
 const CALLS_AT_ONCE = 4
 /** How long a task waits for the key of its network. */
@@ -40,8 +40,8 @@ const KEY_WAIT_MS = 8000
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane'>
 type Link = Pick<ClusterLink, 'identity' | 'nodeId' | 'records' | 'rpc'>
-/** `atMs` is the time of the next request; Infinity while one is pending. */
-type Lack = { atMs: number; gapMs: number; fault: string | null }
+/** A key that this node has to fetch. `fault` is why a repeated request has failed. */
+type Lack = { network: SealedFact; isAsking: boolean; hasFailed: boolean; fault: string | null }
 
 export class NetworkKeys implements SealingLink {
   /** Without it this node holds no key, so the packet workers drop the frames of encrypted networks. */
@@ -52,6 +52,7 @@ export class NetworkKeys implements SealingLink {
   readonly #holder: KeyHolder
   readonly #saver: Saver
   readonly #looks: Loop
+  readonly #retries: Loop
   readonly #calls = new Turns(CALLS_AT_ONCE)
   readonly #closing = new AbortController()
   readonly #lacks = new Map<string, Lack>()
@@ -83,6 +84,9 @@ export class NetworkKeys implements SealingLink {
       const hasInstalled = this.#noteInstalled()
       if (this.#step() || hasInstalled) parts.plane.publisher.publishKeys()
     })
+    this.#retries = parts.loops.add({ what: 'fetch the keys of encrypted networks', severity: 'warning',
+      backoff: FETCH_BACKOFF, callsPeers: true, signal: this.#closing.signal },
+    () => Promise.all([...this.#lacks.values()].filter(lack => !lack.isAsking).map(lack => this.#fetch(lack))))
   }
 
   /** Sets the networks in which this node has endpoints. Returns this node's rows, by key. */
@@ -222,7 +226,7 @@ export class NetworkKeys implements SealingLink {
     const lacking = networks.filter(network => this.hasCipher && holder.lacks(network, notice))
     for (const id of this.#lacks.keys()) if (!lacking.some(network => network.id === id)) this.#lacks.delete(id)
     for (const network of lacking) {
-      if (authorityKey === null) void this.#fetch(network)
+      if (authorityKey === null) this.#noteLack(network)
       else holder.take(deriveNetworkKey(authorityKey, ring, network.id, network.createdAt))
     }
     holder.step(this.#parts.clock.nowMs(), networks, notice)
@@ -234,14 +238,20 @@ export class NetworkKeys implements SealingLink {
     return true
   }
 
-  async #fetch(network: SealedFact): Promise<void> {
-    const { clock, log, plane } = this.#parts
+  /** The first request does not wait for the retries of other keys. */
+  #noteLack(network: SealedFact): void {
+    const known = this.#lacks.get(network.id)
+    if (known !== undefined) return void (known.network = network)
+    const lack: Lack = { network, isAsking: false, hasFailed: false, fault: null }
+    this.#lacks.set(network.id, lack)
+    void this.#fetch(lack)
+  }
+
+  async #fetch(lack: Lack): Promise<void> {
+    const { network } = lack
     const link = this.#link
     const { signal } = this.#closing
-    const lack = this.#lacks.get(network.id) ?? { atMs: -Infinity, gapMs: AGAIN_MS.first, fault: null }
-    this.#lacks.set(network.id, lack)
-    if (clock.nowMs() < lack.atMs) return this.#looks.request(lack.atMs - clock.nowMs())
-    lack.atMs = Infinity
+    lack.isAsking = true
     try {
       await this.#calls.run(() => link.rpc.anyManager(async line => {
         const { key } = await line.call('network-key', { network: network.id })
@@ -250,17 +260,25 @@ export class NetworkKeys implements SealingLink {
         if (!this.#holder.lacks(network, noticeOf(link.identity.ring))) return
         throw new RpcError('no-manager', `${line.peer.nodeName} has no newer key yet`)
       }, { signal, timeoutMs: CALL_MS }))
+      if (this.#lacks.get(network.id) === lack) this.#lacks.delete(network.id)
     } catch (error) {
-      const fault = messageOf(error).replaceAll(/[^ -~]/g, '?').slice(0, FAULT_LETTERS_MAX)
-      if (!signal.aborted && lack.gapMs > AGAIN_MS.first && fault !== lack.fault) {
-        lack.fault = fault
-        log.warn({ network: link.records.networks.get(network.id)?.name, reason: fault },
-          'failed to fetch the key of an encrypted network from a manager; will retry')
-        plane.publisher.publishKeys()
-      }
+      if (!signal.aborted) this.#fetchFailed(lack, error)
     }
-    lack.atMs = clock.nowMs() + lack.gapMs
-    lack.gapMs = Math.min(AGAIN_MS.max, 2 * lack.gapMs)
+    lack.isAsking = false
     this.#looks.request(0)
+  }
+
+  #fetchFailed(lack: Lack, error: unknown): void {
+    const fault = messageOf(error).replaceAll(/[^ -~]/g, '?').slice(0, FAULT_LETTERS_MAX)
+    const name = this.#link.records.networks.get(lack.network.id)?.name
+    this.#retries.fail(error instanceof RpcError ? new RpcError(error.reason, `network "${name}": ${fault}`) : error)
+    if (!lack.hasFailed) {
+      lack.hasFailed = true
+      this.#retries.resetBackoff()
+      this.#retries.request(FETCH_BACKOFF.firstMs)
+    } else if (fault !== lack.fault) {
+      lack.fault = fault
+      this.#parts.plane.publisher.publishKeys()
+    }
   }
 }

@@ -1,6 +1,6 @@
 // The gossip keys and join secrets: a manager rotates them and announces that in a row, and the others fetch them.
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { ConflictError } from '../../../base/errors.ts'
+import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { type Identity, makeGossipKey, makeGossipKeys } from '../../../cluster/identity/identity.ts'
 import { keysIn, type SharedKeys } from '../../../cluster/identity/join-answers.ts'
 import {
@@ -188,7 +188,7 @@ export class KeyRotation {
       // That manager may have learned of the new keys just now, as this node has.
       if (this.#lacksKeys()) throw new RpcError('no-manager', `${line.peer.nodeName} has no newer keys yet`)
     }, { includeDown: true }).catch(async error => {
-      await this.#fetchFromWorker()
+      await this.#fetchFromWorker().catch(() => {}) // the managers' failure is the one to report
       throw error
     })
     this.#mustFetch = this.#lacksKeys()
@@ -256,13 +256,15 @@ export class KeyRotation {
 
   /** For a manager that no other manager can help. It asks one worker each time. */
   async #fetchFromWorker(): Promise<void> {
-    const { cluster: { isManager, records, rpc }, host: { log } } = this.#parts
+    const { isManager, records, rpc } = this.#parts.cluster
     if (!isManager || announcedOrder(this.#node.tables, this.#identity.ring) <= 0) return
     const workers = [...records.nodes].filter(([, { level = 0, role }]) => role === 'worker' && level >= RING_CALL_LEVEL)
     if (workers.length === 0) return
-    const [id] = workers[this.#workerTurn++ % workers.length]!
-    await rpc.node(id, line => this.fetchAnnounced(line))
-      .catch((err: unknown) => log.debug({ err }, 'failed to fetch keys; will retry'))
+    const [id, { name }] = workers[this.#workerTurn++ % workers.length]!
+    await rpc.node(id, line => this.fetchAnnounced(line)).catch((error: unknown) => {
+      // No RpcError, because a worker's refusal must never count as the removal of this node.
+      throw new ConflictError(`cannot fetch the newer gossip keys from ${name}: ${messageOf(error)}`)
+    })
   }
 
   get #identity(): Identity {
