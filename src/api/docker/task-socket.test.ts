@@ -1,6 +1,7 @@
 // The socket that a task gets for a bind mount of /var/run/docker.sock, and the option that sets its access.
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
+import { until } from '../../base/until.test-kit.ts'
 import { dockerClient, swarmLab } from './docker.test-kit.ts'
 import { taskServer } from './task-socket.ts'
 
@@ -42,6 +43,25 @@ test('a task is served with its own access until it ends', async t => {
   t.deepEqual(events, ['writable read-only', 'admin full', 'admin closed'])
   await served.close()
   t.is(events.at(-1), 'writable closed')
+})
+
+test('a socket that cannot be served is reported by doctor, and tried again', async t => {
+  const { client, serveTaskSockets } = await swarmLab(t)
+  let isBroken = true
+  let isServed = false
+  const served = serveTaskSockets(async ({ fd }) => {
+    closeSync(fd)
+    if (isBroken) throw new Error('it broke')
+    isServed = true
+    return { async close() {} }
+  })
+  t.teardown(served.close)
+  const findings = async () => (await client.doctor()).checks.find(({ name }) => name === 'background')!.findings
+  await client.runTask({ ...TASK, name: 'proxy', mounts: [SOCKET] })
+  t.regex((await findings())[0]!.text, /failed to serve the Docker API to a task for \d+ s: task "proxy": it broke$/)
+  isBroken = false
+  await until(() => isServed, 'the next attempt')
+  t.deepEqual(await findings(), [])
 })
 
 test("a host program gets a copy of /run without the host's socket", async t => {

@@ -31,7 +31,8 @@ function loopsInSource(): number {
 }
 
 test('when a pass of each loop throws, the daemon runs on, doctor reports it, and the next pass clears it', async t => {
-  const { client, logged, processOf } = await startTestDaemon(t)
+  const { client, logged, processOf, serveTaskSockets } = await startTestDaemon(t)
+  t.teardown(serveTaskSockets(() => Promise.reject(new Error('no task has a socket'))).close)
   t.teardown(() => examined.resolve())
   const findings = async (): Promise<string[]> =>
     (await client.doctor()).checks.find(({ name }) => name === 'background')!.findings

@@ -1,7 +1,7 @@
 // Serves the flows of the cluster. Each query starts or renews a lease, and a node collects only while it has one.
 import { z } from 'zod'
-import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
+import type { Loop } from '../../../base/loop.ts'
 import { plural } from '../../../base/text.ts'
 import { NodeQueries } from '../../network/node-queries.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -11,7 +11,7 @@ import { LEASE_SECONDS, LEASE_SECONDS_MAX } from './limits.ts'
 import { mergeFlows } from './merge.ts'
 import type { ClusterFlowsQuery, ClusterFlowsView, NodeFlowsView } from './views.ts'
 
-type Parts = CollectionParts & Needs<'handlers'>
+type Parts = CollectionParts & Needs<'handlers' | 'loops'>
 
 const SUBJECT = 'flows'
 const leaseShape = z.object({ leaseSeconds: z.int().min(1).max(LEASE_SECONDS_MAX) })
@@ -19,13 +19,15 @@ const leaseShape = z.object({ leaseSeconds: z.int().min(1).max(LEASE_SECONDS_MAX
 export class Flows {
   readonly #parts: Parts
   readonly #queries = new NodeQueries<NodeFlowsView>(SUBJECT, async () => (await import('./shapes.ts')).nodeFlowsShape)
+  readonly #reads: Loop
   #collection: Collection | null = null
-  #cancel: Cancel | undefined
   #endMs = 0
   #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#reads = parts.loops.add({ what: 'collect flows', severity: 'warning', everyMs: READ_INTERVAL_MS },
+      () => parts.clock.nowMs() < this.#endMs ? this.#collection?.tick() : this.#end())
     parts.handlers.observe(SUBJECT, body => this.#own(leaseShape.safeParse(body).data?.leaseSeconds))
     parts.state.watch('link', () => this.#end())
   }
@@ -50,6 +52,7 @@ export class Flows {
   stop(): void {
     this.#isStopped = true
     this.#end()
+    this.#reads.stop()
     this.#queries.stop()
   }
 
@@ -60,14 +63,14 @@ export class Flows {
     this.#endMs = Math.max(this.#endMs, clock.nowMs() + leaseSeconds * 1000)
     if (this.#collection !== null) return this.#collection.view()
     const collection = this.#collection = new Collection(this.#parts)
-    this.#cancel = clock.every(READ_INTERVAL_MS, () => clock.nowMs() < this.#endMs ? collection.tick() : this.#end())
+    this.#reads.start()
     const view = collection.view()
     await plane.datapath.caughtUp()
     return view
   }
 
   #end(): void {
-    this.#cancel?.()
+    this.#reads.stopInterval()
     this.#collection?.close()
     this.#collection = null
   }

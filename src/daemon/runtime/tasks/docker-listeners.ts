@@ -1,15 +1,14 @@
 // Keeps the Docker API served on the sockets of running tasks. A bind mount refers to one inode, so a new daemon cannot
 // listen at the same path again. Instead the task's shim holds the listening socket, and each daemon copies it from
 // there. While no daemon runs, connections wait in the socket's backlog.
-import type { Cancel } from '../../../base/clock.ts'
-import { LogOnce } from '../../../base/log-once.ts'
+import { messageOf } from '../../../base/errors.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import { copyListenerOf } from '../../../kernel/socket/unix-listener.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { type DockerAccess, dockerAccessOf, writeAdvice } from './docker-socket.ts'
 
-type Parts = Needs<'clock' | 'config' | 'log' | 'state'>
+type Parts = Needs<'clock' | 'log' | 'loops' | 'state'>
 type Server = Readonly<{ close(): Promise<void> }>
 /** Takes over `fd`, also if it fails. */
 export type ServeDocker = (listener: Readonly<{
@@ -21,11 +20,16 @@ export type ServeDocker = (listener: Readonly<{
 }>) => Promise<Server>
 
 /** Calls `serve` for each task that has a socket, now and later, and closes the server when the task ends. */
-export function serveTaskSockets({ clock, config, log, state }: Parts, serve: ServeDocker): Server {
+export function serveTaskSockets({ clock, log, loops, state }: Parts, serve: ServeDocker): Server {
   const servers = new Map<string, Promise<Server | null>>()
-  const retries = new Map<string, Cancel>()
+  /** By task ID: the next attempt after one that has failed. */
+  const failed = new Map<string, () => Promise<Server | null>>()
   const closing = new Set<Promise<unknown>>()
-  const once = new LogOnce()
+  const retries = loops.add({ what: 'serve the Docker API to a task' }, () =>
+    Promise.all([...failed].map(([id, attempt]) => {
+      failed.delete(id)
+      return servers.set(id, attempt()).get(id)
+    })))
 
   const open = async (task: TaskRecord, access: DockerAccess): Promise<Server | null> => {
     const isRunning = (): boolean => task.pid !== null && isProcess(task.pid, task.pidStart ?? '')
@@ -39,15 +43,13 @@ export function serveTaskSockets({ clock, config, log, state }: Parts, serve: Se
     } catch (error) {
       await Promise.resolve() // until the caller has stored this attempt
       if (!isRunning() || !servers.has(task.id)) return null
-      if (once.isNew(task.id)) log.error({ task: task.name, err: error }, 'failed to serve the Docker API; will retry')
-      retries.set(task.id, clock.after(config.timers.reconcileSeconds * 1000,
-        () => void servers.set(task.id, open(task, access))))
+      failed.set(task.id, () => open(task, access))
+      retries.fail(new Error(`task "${task.name}": ${messageOf(error)}`, { cause: error }))
       return null
     }
   }
   const close = (id: string): void => {
-    retries.get(id)?.()
-    retries.delete(id)
+    failed.delete(id)
     state.refusedWrites.delete(id)
     const closed = servers.get(id)?.then(server => server?.close())
       .catch(err => log.warn({ id, err }, 'failed to close the Docker API socket of a task'))
@@ -64,6 +66,7 @@ export function serveTaskSockets({ clock, config, log, state }: Parts, serve: Se
   return {
     async close() {
       unwatch()
+      retries.stop()
       for (const id of servers.keys()) close(id)
       await Promise.all(closing)
     },
