@@ -13,6 +13,7 @@ import { parseConfig } from '../../src/daemon/common/config.ts'
 import { Exclusive } from '../../src/daemon/common/exclusive.ts'
 import { HostPorts } from '../../src/daemon/network/ingress/host-ports.ts'
 import { Ingress } from '../../src/daemon/network/ingress/ingress.ts'
+import { AddressClient } from '../../src/daemon/network/leases/client.ts'
 import { Leases } from '../../src/daemon/network/leases/leases.ts'
 import { HostSubnets } from '../../src/daemon/network/networks/host-subnets.ts'
 import { daemonFollowers, Followers } from '../../src/daemon/orchestrator/membership/followers.ts'
@@ -48,13 +49,14 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const changes = new Exclusive()
   const ending = new AbortController()
   const parts = {
-    leases: new Leases(base, absent, changes),
+    leases: new Leases(base, new AddressClient({ ...base, networks: absent, changes }).create(link, ending.signal), link,
+      ending.signal),
     agent: new ServiceAgents({ ...base, tasks: noTasks, contentsOf: never, openPorts: () => null })
       .create(link, ending.signal),
     subnets: new HostSubnets({ ...base, host: absent }, link, ending.signal),
     ports: new HostPorts(base, link, ending.signal),
     ingress: new Ingress({ ...base, host: absent, reconciler: absent, record: absent, changes }),
-    keeper: new SecretKeeper(base),
+    keeper: new SecretKeeper(base, link, ending.signal),
     services: new Services(base as never),
     floating: { follow() {} }, volumes: { follow() {}, followReplica() {} },
   }
@@ -77,8 +79,6 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
     stop() {
       followers.stop()
       ending.abort()
-      parts.leases.close()
-      parts.keeper.close()
       rmSync(stateDirectory, { recursive: true })
     },
   }

@@ -5,6 +5,7 @@ import { componentLog, type Log } from '../base/log.ts'
 import { Loops } from '../base/loop.ts'
 import { ownManifest } from '../base/version.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
+import type { PlacedFile } from '../cluster/secrets/rows.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
 import { startHeapCompaction } from '../kernel/process/heap-compaction.ts'
 import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
@@ -45,6 +46,7 @@ import { MovedConnections } from './network/ingress/moved-connections.ts'
 import { GuestWarnings } from './network/policy-tables/guests.ts'
 import { KubernetesSync } from './network/kubernetes/sync.ts'
 import { flowsTo } from './network/lb/show.ts'
+import { AddressClient } from './network/leases/client.ts'
 import { Leases } from './network/leases/leases.ts'
 import { Connections } from './network/policy/connections.ts'
 import { GatewayPolicy } from './network/policy/gateway.ts'
@@ -55,10 +57,12 @@ import { Networks } from './network/networks/networks.ts'
 import { SharedNetworks } from './network/networks/shared-networks.ts'
 import { Resumption } from './resumption.ts'
 import { Reconciler, recoverTasks } from './reconcile.ts'
-import { SecretKeeper } from './runtime/secrets/keeper.ts'
+import { refuseMissing, SecretKeeper } from './runtime/secrets/keeper.ts'
 import { Secrets } from './runtime/secrets/secrets.ts'
 import { SharedLogins } from './runtime/secrets/shared-logins.ts'
 import { daemonFollowers } from './orchestrator/membership/followers.ts'
+import { PerMembership } from './orchestrator/membership/per-membership.ts'
+import { ServiceMarker } from './orchestrator/policies/marker.ts'
 import { Policies } from './orchestrator/policies/policies.ts'
 import { ServiceAgents } from './orchestrator/services/agents.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
@@ -78,7 +82,7 @@ import { advertise } from './network/underlay/advertise.ts'
 import { UnderlayFollower } from './network/underlay/follower.ts'
 import { hostAddresses } from './network/underlay/host-addresses.ts'
 import { TunnelGso } from './network/underlay/tunnel-gso.ts'
-
+import type { ClusterLink } from './store/records/link.ts'
 
 export type Daemon = Readonly<{
   control: Control
@@ -149,8 +153,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const gatewayPolicy = new GatewayPolicy({ ...onHost, connections, lookups, publisher: plane.publisher,
     policies: plane.publisher.policies })
   const egress = new Egress({ ...onHost, policy: gatewayPolicy })
-  const leases = new Leases(base, networks, changes)
-  const exposures = new Exposures({ ...onHost, networks, dns, addresses: leases.client })
+  const addresses = new AddressClient({ ...base, networks, changes })
+  const exposures = new Exposures({ ...onHost, networks, dns, addresses })
   const ingress = new Ingress({ ...onHost, record, onPublished: ports => egress.notePublished(ports) })
   const moved: MovedConnections = new MovedConnections({ ...base, holderOf: address => holder.holderOf(address) })
   const holder = new FloatingHolder({ ...onHost, ingress,
@@ -166,16 +170,19 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const tasks = new Tasks({ ...base, networks, changes, dns, drift, egress, reconciler, policy: gatewayPolicy }, cgroups)
   const attachments = new Attachments(base, networks, tasks, egress)
   const containerPorts = new ContainerPorts(base)
-  const containers = new Containers({ ...base, networks, tasks, egress, changes, addresses: leases.client,
+  const containers = new Containers({ ...base, networks, tasks, egress, changes, addresses,
     ports: containerPorts })
-  const engines = new EngineEndpoints({ ...base, networks, tasks, egress, changes, addresses: leases.client, host })
-  const keeper = new SecretKeeper(base)
-  const secrets = new Secrets({ ...base, keeper })
-  tasks.images.logins.cluster = new SharedLogins({ ...base, keeper, secrets })
+  const engines = new EngineEndpoints({ ...base, networks, tasks, egress, changes, addresses, host })
+  const keepers = new PerMembership((link, ended) => new SecretKeeper(base, link, ended))
+  handlers.register('content', (request, caller) =>
+    state.link === null ? refuseMissing(request.kind, request.name) : keepers.of(state.link).give(request, caller))
+  const secrets = new Secrets({ ...base, keeperOf: keepers.of })
+  tasks.images.logins.cluster = new SharedLogins({ ...base, keeperOf: keepers.of, secrets })
   const mounts = new TaskMounts(base)
 
   // orchestrator
-  const contentsOf = keeper.filled.bind(keeper)
+  const contentsOf = (link: ClusterLink, files: readonly PlacedFile[], service?: string) =>
+    keepers.of(link).filled(files, service)
   const services = new Services({ ...base, readLog: makeLogReader(tasks),
     makeIngress: () => networks.makeIngress(), hostPorts: ingress.ports, portWarnings: () => portWarnings(base),
     pinImage: name => tasks.images.pin(name), lacksHealthcheck: name => tasks.images.lacksHealthcheck(name),
@@ -189,18 +196,32 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
   }
   const guestWarnings = new GuestWarnings(state, plane.publisher.policies)
-  const policies = new Policies({ ...base, enforced, guestWarnings, kubernetes: plane.publisher.policies.kubernetes })
+  const markers = new PerMembership((link, ended) => new ServiceMarker(base, link, ended))
+  const policies = new Policies({ ...base, enforced, guestWarnings, kubernetes: plane.publisher.policies.kubernetes,
+    markerOf: markers.of })
   const kubernetes = new KubernetesSync({ ...base, enforced, objects: plane.publisher.policies.kubernetes })
   const agents = new ServiceAgents({ ...base, tasks, contentsOf,
     mayStop: (task, service) => holder.mayStop(task, service),
     openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
-  const volumes = new VolumePublisher(base, tasks.volumes.store)
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
-    version, followers: (link, ended) => daemonFollowers({ leases, ingress, keeper, floating: holder, volumes,
-      agent: agents.create(link, ended), subnets: new HostSubnets(onHost, link, ended),
-      ports: new HostPorts(base, link, ended), networks: state.networks, published: plane.balancing.published }),
-    copyContents: (nodeId, isThorough) => keeper.copyFrom(nodeId, isThorough),
+    version,
+    followers(link, ended) {
+      markers.create(link, ended) // it watches the rows itself
+      return daemonFollowers({
+        leases: new Leases(base, addresses.create(link, ended), link, ended),
+        volumes: new VolumePublisher(base, tasks.volumes.store, link, ended),
+        agent: agents.create(link, ended),
+        subnets: new HostSubnets(onHost, link, ended),
+        ports: new HostPorts(base, link, ended),
+        floating: holder.create(link, ended),
+        keeper: keepers.create(link, ended),
+        ingress, networks: state.networks, published: plane.balancing.published,
+      })
+    },
+    async copyContents(nodeId, isThorough) {
+      if (state.link !== null) await keepers.of(state.link).copyFrom(nodeId, isThorough)
+    },
     leavers: [() => holder.leave(), () => agents.leave(), () => ingress.leave()],
     advertise: async wanted => {
       const goBack = await advertise(base, tasks, host, wanted)
@@ -249,8 +270,6 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     clusterPorts,
     gatewayPolicy,
     ingress,
-    { stop: () => keeper.close() },
-    { stop: () => leases.close() },
     exposures,
     { stop: () => tasks.health.close() },
     agents,
@@ -284,7 +303,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     control: makeControl({
       cgroups, stats: new TaskStats(base, cgroups),
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
-      networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses: leases.client,
+      networks, vteps: new Vteps(base), dns, egress, ingress, reconciler, obstacles, tunnelGso, addresses,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
       connections, containers, flows, kubernetes, lookups, floating, guestWarnings,
     }),

@@ -1,6 +1,5 @@
 // Requests for features above the level of the cluster.
 import test from 'ava'
-import { withLoops } from '../../base/loop.test-kit.ts'
 import { policySpec } from '../../cluster/policy/spec.ts'
 import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
 import { KubernetesObjects } from '../network/policy-tables/kubernetes.ts'
@@ -24,12 +23,13 @@ function setUp() {
     handlers: { observe: () => {} },
     kubernetes: new KubernetesObjects(),
     enforced: async () => {},
+    markerOf: () => ({ mark: async () => [] }),
     guestWarnings: { ofPolicy: () => [] },
   }
   return {
     ...all,
     networks: new Networks(parts, { dump: async () => [] }, async () => {}),
-    policies: new Policies(withLoops(parts)),
+    policies: new Policies(parts),
     secrets: new Secrets(parts),
     /** It is down, and still counts. */
     downgrade: (level = 1) => putNode(all.put, 3, false, level),

@@ -1,274 +1,58 @@
-// Addresses for this node's own tasks in networks of the cluster: it asks for them, waits until
-// they are given, and follows when one is given anew. A request stands in the tables for as long
-// as its endpoint does.
+// Addresses for this node's own tasks. Those in networks of the cluster come from the requests of its membership.
 import { ConflictError } from '../../../base/errors.ts'
-import { makeObjectId } from '../../../base/ids.ts'
-import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
-import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
-import { settlesWithin } from '../../../base/promises.ts'
-import type { Index } from '../../../base/watched-map.ts'
-import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
-import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/services/rows.ts'
-import type { Write } from '../../../cluster/tables/events.ts'
-import { WAITS_FOR } from '../../store/replica/state.ts'
-import type { Networks } from '../networks/networks.ts'
-import { followIngressSubnet, followSubnets6, renumber } from './renumber.ts'
-import { requireFeature } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { encodeRow } from '../../store/records/shapes.ts'
-import type { TaskEndpoint } from '../../store/node-state.ts'
-import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { Attachment } from '../networks/views.ts'
-import type { Needs } from '../parts.ts'
-
-type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'changes'> & Readonly<{
-  networks: Networks
-  /** REQUEST_WAIT_MS, but for tests */
-  waitMs: number
-}>
-
-/** An address that is not given within this time is not waited for any longer. */
-export const REQUEST_WAIT_MS = 10_000
-/** A reason against it that is still there after this is told. */
-const REASON_MS = 300
-
-type Pending = Pick<Attachment, 'permitted'> & Readonly<{ wanted: string | null; given: () => void }>
-type Answer = Readonly<{ address: string; lease: string } | { reason: string }>
+import { followIngressSubnet, followSubnets6 } from './renumber.ts'
+import { AddressRequests, type LeaseUsers, type RequestParts } from './requests.ts'
 
 export class AddressClient {
-  readonly #parts: Parts
-  readonly #pending = new Map<string, Pending>()
-  /** This node's endpoints by the key of their lease. */
-  readonly #usersOf: Index<TaskEndpoint, number>
-  readonly #exposuresOf: Index<ExposureRecord>
-  /** Keys of the leases whose row, request or endpoints have changed. */
-  #changed = new Set<string>()
-  /** Keys of the leases that may have another address than their endpoints. */
-  readonly #moved = new Set<string>()
-  readonly #updates: Loop
-  readonly #moves: Loop
-  #link: ClusterLink | null = null
+  readonly #parts: RequestParts
+  readonly #users: LeaseUsers
+  /** Null while this node is in no cluster. */
+  #requests: AddressRequests | null = null
 
-  constructor(parts: Parts) {
+  constructor(parts: RequestParts) {
     this.#parts = parts
-    this.#updates = parts.loops.add({ what: 'write address requests', backoff: EVERY_SECOND }, () => this.#update())
-    this.#moves = parts.loops.add({ what: 'change the addresses of tasks' },
-      () => parts.changes.runInPass(this.#moves, () => this.#move()))
-    this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
+    const endpointsOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
     followSubnets6(parts)
     followIngressSubnet(parts)
-    this.#exposuresOf = parts.state.exposures.index(({ lease }) => lease)
-    parts.state.exposures.watch((_, after, before) => {
-      for (const one of [after, before]) if (one?.lease) this.#changed.add(one.lease)
-    })
-    parts.state.endpoints.watch((_, after, before) => {
-      for (const user of [after, before]) if (user?.endpoint.lease) this.#changed.add(user.endpoint.lease)
-    })
+    this.#users = { endpointsOf, exposuresOf: parts.state.exposures.index(({ lease }) => lease) }
+  }
+
+  /** Creates the requests of a membership. */
+  create(link: ClusterLink, ended: AbortSignal): AddressRequests {
+    ended.addEventListener('abort', () => {
+      this.#requests = null
+    }, { once: true })
+    return this.#requests = new AddressRequests(this.#parts, this.#users, link, ended)
   }
 
   /**
-   * Have an address of each network that belongs to the cluster, and make the change that uses
-   * them. What it does not put into an endpoint is given back. It waits, so not in a turn.
-   * @throws ConflictError when one is not given, with the reason
+   * Gets an address in each network that belongs to the cluster, and makes the change that uses them. What it does not
+   * put into an endpoint is released. It waits, so it must not run as a change.
+   * @throws ConflictError if an address is refused, with the reason
    */
-  async with<T>(wanted: readonly Attachment[],
-    change: (granted: Attachment[]) => Promise<T>): Promise<T> {
+  async with<T>(wanted: readonly Attachment[], change: (granted: Attachment[]) => Promise<T>): Promise<T> {
+    const requests = this.#requests
     const keys: string[] = []
     try {
-      const grants = wanted.map(one => this.#grant(one, keys))
+      const grants = wanted.map(one => this.#grant(one, requests, keys))
       // A grant may make a second request after another has failed, and that must be withdrawn too.
       await Promise.allSettled(grants)
       return await change(await Promise.all(grants))
     } finally {
-      for (const key of keys) this.#withdraw(key)
-      this.follow()
+      requests?.release(keys)
     }
   }
 
-  /** Rows, or tasks of this node, have changed. */
-  follow(): void {
-    this.#updates.run()
-  }
-
-  close(): void {
-    this.#updates.stop()
-    this.#moves.stop()
-  }
-
-  /** @throws if the tables refuse the requests; the next call tries them again */
-  #update(): void {
-    const link = this.#parts.state.link
-    if (link === null) return
-    if (link !== this.#link) this.#watch(link)
-    const keys = this.#changed
-    this.#changed = new Set()
-    try {
-      for (const key of keys) {
-        if (isHeld(link.records.leases.get(key))) this.#pending.get(key)?.given()
-        this.#moved.add(key)
-        this.#renumberHost(key)
-      }
-      const writes = [...keys].flatMap(key => this.#request(link, key) ?? [])
-      if (writes.length > 0) link.write(writes)
-    } catch (error) {
-      for (const key of keys) this.#changed.add(key)
-      throw error
-    } finally {
-      this.#settle()
-    }
-  }
-
-  #watch(link: ClusterLink): void {
-    const { nodeId, records } = this.#link = link
-    for (const { endpoint } of this.#parts.state.endpoints.values()) {
-      if (endpoint.lease) this.#changed.add(endpoint.lease)
-    }
-    for (const { lease } of this.#parts.state.exposures.list()) if (lease !== null) this.#changed.add(lease)
-    records.leases.watch(key => {
-      if (this.#pending.has(key) || this.#addressOf(key) !== undefined) this.#changed.add(key)
-    })
-    records.requests.watch((key, after, before) => {
-      const [node = '', request = ''] = key.split('/')
-      if (node === nodeId) this.#changed.add(leaseKey((after ?? before)!.network, { kind: 'ask', node, request }))
-    })
-  }
-
-  async #grant({ address6, ...asked }: Attachment, keys: string[]): Promise<Attachment> {
-    const link = this.#parts.state.link
+  async #grant({ address6, ...asked }: Attachment, requests: AddressRequests | null,
+    keys: string[]): Promise<Attachment> {
     const network = this.#parts.networks.find(asked.network)
-    const { last } = asked
     const one = address6 === undefined ? asked
       : { ...asked, address: requestedAddress(network, { address: asked.address, address6 }) }
     if (network.scope === 'local' || one.lease !== undefined) return one
-    if (link === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
-    if (one.permitted) requireFeature(link.records, 'permittedAddresses', `a permitted address on network "${network.name}"`)
-    link.checkDisk() // the request is sent only when it is saved
-    const newKey = (): string => leaseKey(network.id, { kind: 'ask', node: link.nodeId, request: makeObjectId() })
-    const ask = (key: string, wanted: string | null): Promise<Answer> => {
-      keys.push(key)
-      return this.#ask(link, network, key, { wanted, permitted: one.permitted })
-    }
-    let answer: Answer | undefined
-    if (last !== undefined && (one.address ?? last.address) === last.address
-      && parsePrefix(network.subnet).hasHost(parseAddress(last.address))) {
-      const key = last.lease !== null && this.#isRenewable(link, last.lease) ? last.lease : newKey()
-      answer = await ask(key, last.address)
-      // Without a manager the start fails, and a later one asks for the same address.
-      const isRefused = 'reason' in answer ? link.records.leaseBook.allocatorOf(network.id) !== null
-        : answer.address !== (one.address ?? answer.address)
-      if (isRefused) {
-        this.#withdraw(key)
-        answer = undefined
-      }
-    }
-    answer ??= await ask(newKey(), one.address ?? null)
-    if ('reason' in answer) throw new ConflictError(answer.reason, { network: network.name })
-    if (network.encrypted === true) await link.sealing.awaitKey(network.id)
-    return { ...one, network: network.id, ...answer }
+    if (requests === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
+    return requests.grant(network, one, keys)
   }
-
-  /**
-   * Whether to ask under the key of an earlier run. That takes no time while the lease is held, and a freed one is
-   * renewed even if a manager is missing. But outdated rows may show a lease as held whose address another task has.
-   */
-  #isRenewable(link: ClusterLink, key: string): boolean {
-    const parsed = parseLeaseKey(key)
-    if (parsed?.holder.kind !== 'ask' || parsed.holder.node !== link.nodeId) return false
-    if (!isHeld(link.records.leases.get(key))) return true
-    const allocator = link.records.leaseBook.allocatorOf(parsed.network)
-    return allocator === link.nodeId || (allocator !== null && link.replica.may('reuse a lease'))
-  }
-
-  /** Requests a lease until withdraw() is called. @throws ConflictError if the allocator does not respond */
-  async #ask(link: ClusterLink, network: NetworkRecord, key: string, request: Omit<Pending, 'given'>): Promise<Answer> {
-    const given = Promise.withResolvers<void>()
-    this.#pending.set(key, { ...request, given: given.resolve })
-    this.#changed.add(key)
-    this.#update()
-    for (const waitMs of [REASON_MS, this.#parts.waitMs - REASON_MS]) {
-      await settlesWithin(given.promise, waitMs)
-      const lease = link.records.leases.get(key)
-      if (isHeld(lease)) return { address: lease.address, lease: key }
-      const reason = link.records.leaseBook.lacksOf(network.id, this.#parts.clock.wallMs(),
-        this.#parts.config.addresses.restSeconds * 1000).get(key)
-      if (reason !== undefined) return { reason }
-    }
-    throw lateError(link, network.id, network.name, this.#parts.waitMs)
-  }
-
-  /** The next follow() removes the request, unless an endpoint has its lease. */
-  #withdraw(key: string): void {
-    this.#pending.delete(key)
-    this.#changed.add(key)
-  }
-
-  /** The write that brings the request for a lease up to date, if any. An endpoint asks for what it has. */
-  #request({ nodeId, records }: ClusterLink, lease: string): Write | null {
-    const parsed = parseLeaseKey(lease)
-    if (parsed?.holder.kind !== 'ask' || parsed.holder.node !== nodeId) return null
-    const key = `${nodeId}/${parsed.holder.request}`
-    const known = records.requests.get(key)
-    const wanted = this.#pending.has(lease) ? this.#pending.get(lease)!.wanted : this.#addressOf(lease)
-    if (wanted === undefined) return known === undefined ? null : { table: TABLE_REQUEST, key, value: null }
-    // After a split the other half may hear of the request before it hears of the lease, so the request has to name
-    // an address that was given in one half.
-    const row = records.leases.get(lease)
-    const isStale = known === undefined || (wanted !== known.wanted && isHeld(row) && row.apart)
-    const request = { network: parsed.network, wanted, permitted: this.#pending.get(lease)?.permitted }
-    return isStale ? { table: TABLE_REQUEST, key, value: encodeRow(request) } : null
-  }
-
-  /** The address of the local endpoint that has this lease. */
-  #addressOf(lease: string): string | undefined {
-    const [user] = this.#usersOf(lease).values()
-    const [exposure] = this.#exposuresOf(lease).values()
-    return (user?.endpoint ?? exposure)?.address
-  }
-
-  /** The host's device follows its record. */
-  #renumberHost(key: string): void {
-    const { log, state } = this.#parts
-    const lease = state.link?.records.leases.get(key)
-    const [exposure] = this.#exposuresOf(key).values()
-    if (exposure === undefined || !isHeld(lease) || exposure.address === lease.address) return
-    const { address } = lease
-    log.warn({ before: exposure.address, address }, 'duplicate address; the host was assigned a new one')
-    state.exposures.update(exposure, { address, mac: macOf(address) })
-  }
-
-  /** Endpoints whose lease is of another address now get that. */
-  #settle(): void {
-    for (const key of this.#moved) if (this.#movesOf(key).length === 0) this.#moved.delete(key)
-    if (this.#moved.size > 0) this.#moves.run()
-  }
-
-  /** It also visits the leases that move meanwhile. The reconciler completes what fails. */
-  async #move(): Promise<void> {
-    const { log, networks } = this.#parts
-    for (const key of this.#moved) {
-      this.#moved.delete(key)
-      for (const { address, endpoint, task } of this.#movesOf(key)) {
-        this.#moves.noteProgress()
-        await renumber(this.#parts, networks, task, endpoint, address)
-          .catch(err => log.error({ task: task.name, err }, 'failed to change the address of a task'))
-      }
-    }
-  }
-
-  #movesOf(key: string): (TaskEndpoint & { address: string })[] {
-    const lease = this.#parts.state.link?.records.leases.get(key)
-    return !isHeld(lease) ? [] : [...this.#usersOf(key).values()]
-      .filter(({ endpoint }) => endpoint.address !== lease.address).map(user => ({ ...user, address: lease.address }))
-  }
-}
-
-function lateError({ nodeId, records, replica }: ClusterLink, networkId: string, name: string, waitMs: number,
-): ConflictError {
-  const allocator = records.leaseBook.allocatorOf(networkId)
-  const node = records.nodes.get(allocator ?? '')?.name ?? 'the allocator'
-  const reason = allocator === nodeId ? WAITS_FOR[replica.state] : undefined
-  return new ConflictError(`timed out after ${waitMs / 1000} s waiting for node ${node} to allocate an address on `
-    + `network "${name}"${reason === undefined ? '' : `: ${reason}`}; check \`tapmesh peers\` and try again`,
-  { network: name, allocator: node })
 }

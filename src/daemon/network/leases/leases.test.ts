@@ -22,6 +22,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
+import { AddressClient } from './client.ts'
 import { LEASE_WRITES_MAX, Leases } from './leases.ts'
 
 runFileInVirtualTime()
@@ -52,7 +53,7 @@ class World {
         remoteChecksum: false, labels: {} }) }])
       this.nodes.set(id, new Node(this, id, role))
     }
-    t.teardown(() => { for (const { leases } of this.nodes.values()) leases.close() })
+    t.teardown(() => { for (const { ending } of this.nodes.values()) ending.abort() })
   }
 
   write(by: string, writes: readonly Write[], hidden = false): void {
@@ -88,7 +89,9 @@ class World {
 }
 
 class Node {
+  readonly client: AddressClient
   readonly leases: Leases
+  readonly ending = new AbortController()
   readonly loops: Loops
   readonly state = memoryState()
   readonly replica = replicaIn()
@@ -106,12 +109,14 @@ class Node {
       config: { addresses: { restSeconds: REST_SECONDS } } })
     this.loops = parts.loops
     const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm', ...world.records.networks.get('net') }) }
-    this.leases = new Leases(parts, networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
+    this.client = new AddressClient({ ...parts, networks: networks as unknown as Networks, changes: new Exclusive(),
+      waitMs: REQUEST_WAIT_MS })
+    this.leases = new Leases(parts, this.client.create(link, this.ending.signal), link, this.ending.signal)
   }
 
   /** As `tapmesh run` does it; answers the address. */
   run(address?: string, last?: Attachment['last']): Promise<string> {
-    return this.leases.client.with([{ network: 'mynet', address, last }], async ([given]) => {
+    return this.client.with([{ network: 'mynet', address, last }], async ([given]) => {
       const endpoint = { ...this.state.nextPort(), network: 'net', address: given!.address, lease: given!.lease }
       this.state.tasks.add({ id: `task${endpoint.portId}`, endpoints: [endpoint as EndpointRecord] } as TaskRecord)
       return given!.address!
@@ -166,7 +171,7 @@ test('a backward step of the wall clock does not delay freeing by that step', as
 
 test('a change that fails gives back what was asked for', async t => {
   const world = new World(t, '10.0.1.0/24', MANAGERS)
-  const { client } = world.nodes.get('w')!.leases
+  const { client } = world.nodes.get('w')!
   await t.throwsAsync(client.with([{ network: 'mynet' }], () => Promise.reject(new Error('no'))),
     { message: 'no' })
   await world.pass(0)
@@ -321,13 +326,13 @@ test('a command does not wait for the addresses of a large service', async t => 
 
 test("the host keeps its lease while the network is exposed, and follows the lease's address", async t => {
   const world = new World(t, '10.0.1.0/24', MANAGERS)
-  const { leases: { client }, state: { exposures } } = world.nodes.get('w')!
+  const { client, leases, state: { exposures } } = world.nodes.get('w')!
   await client.with([{ network: 'mynet' }], async ([given]) => exposures.add({ ...given, network: 'net' } as never))
   const exposure = exposures.get('net')!
   await world.pass(FREE_DELAY_MS)
   t.deepEqual(Object.values(world.held()), ['10.0.1.2'])
   exposures.update(exposure, { address: '10.0.1.99', mac: '' })
-  client.follow()
+  leases.follow()
   t.like(exposure, { address: '10.0.1.2', mac: '02:42:0a:00:01:02' })
   exposures.delete(exposure)
   await world.pass(0)
@@ -393,4 +398,15 @@ test.serial('a network whose allocation fails is reported, and tried again witho
   await world.pass(DEFAULT_BACKOFF.maxMs)
   t.deepEqual(loops.faults(), [])
   t.true(Object.values(world.held()).includes('10.0.1.2'))
+})
+
+test('after the end of its membership, a node writes no request and refuses a new one', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  await node.run()
+  node.ending.abort()
+  node.stop()
+  await world.pass(0)
+  t.is(world.records.requests.size, 1)
+  await t.throwsAsync(node.run(), { message: 'this node is leaving network "mynet"' })
 })

@@ -1,58 +1,55 @@
 // Addresses in networks of the cluster, both sides of it: as a manager this node gives them, and
-// for its own tasks it asks for them.
+// for its own tasks it asks for them. It lives for one membership.
 import { messageOf } from '../../../base/errors.ts'
 import { parseAddress, parsePrefix } from '../../../base/ip.ts'
 import { EVERY_SECOND, type Loop } from '../../../base/loop.ts'
 import { parseLeaseKey, TABLE_LEASE } from '../../../cluster/services/rows.ts'
-import type { Exclusive } from '../../common/exclusive.ts'
-import type { Networks } from '../networks/networks.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
-import { AddressClient, REQUEST_WAIT_MS } from './client.ts'
+import type { AddressRequests } from './requests.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'loops'>
 
 /** Of one step, beside those that people wait for: each is signed here and verified by every node, in one go. */
 export const LEASE_WRITES_MAX = 64
 
 export class Leases {
-  readonly client: AddressClient
   readonly #parts: Parts
+  readonly #requests: AddressRequests
+  readonly #link: ClusterLink
   readonly #steps: Loop
   /** A loop of their own, because the pause after a failure must not delay the other networks. */
   readonly #retries: Loop
   /** The IDs of the networks whose last step has failed. */
   readonly #failed = new Set<string>()
 
-  constructor(parts: Parts, networks: Networks, changes: Exclusive, waitMs = REQUEST_WAIT_MS) {
-    this.client = new AddressClient({ ...parts, networks, changes, waitMs })
+  constructor(parts: Parts, requests: AddressRequests, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
-    this.#steps = parts.loops.add({ what: 'write address leases', backoff: EVERY_SECOND }, () => this.#allocate())
-    this.#retries = parts.loops.add({ what: 'allocate addresses' }, () => this.#retry())
+    this.#requests = requests
+    this.#link = link
+    this.#steps = parts.loops.add({ what: 'write address leases', backoff: EVERY_SECOND, signal: ended },
+      () => this.#allocate())
+    this.#retries = parts.loops.add({ what: 'allocate addresses', signal: ended }, () => this.#retry())
   }
 
   /** Rows, or the state of the tables, have changed. */
   follow(): void {
     this.#steps.run()
-    this.client.follow()
-  }
-
-  close(): void {
-    this.#steps.stop()
-    this.#retries.stop()
-    this.client.close()
+    this.#requests.follow()
   }
 
   #retry(): void {
-    for (const network of this.#failed) this.#parts.state.link?.records.leaseBook.retry(network)
+    for (const network of this.#failed) this.#link.records.leaseBook.retry(network)
     this.#failed.clear()
     this.#allocate()
   }
 
   /** On a manager: steps the lease book for the networks whose addresses it gives, and writes the result. */
   #allocate(): void {
-    const { clock, config, log, state: { link } } = this.#parts
-    if (link === null || !link.isManager || !link.replica.may('allocate')) return
+    const { clock, config, log } = this.#parts
+    const link = this.#link
+    if (!link.isManager || !link.replica.may('allocate')) return
     const wallMs = clock.wallMs()
     const { failures, moved, nextMs, writes } =
       link.records.leaseBook.step(link.nodeId, wallMs, config.addresses.restSeconds * 1000, LEASE_WRITES_MAX)

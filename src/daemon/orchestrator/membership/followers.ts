@@ -98,7 +98,7 @@ export class Followers {
 
 type Parts = Readonly<Record<'agent' | 'floating' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'subnets'
   | 'volumes', Pick<Follower, 'follow'>> & {
-  volumes: Readonly<{ followReplica(link: ClusterLink): void }>
+  volumes: Readonly<{ followReplica(): void }>
   /** The networks of this node, and the ports that its load balancer publishes. */
   networks: Input
   published: Input
@@ -113,7 +113,7 @@ export function daemonFollowers(parts: Parts): Follower[] {
     // Before the agent claims slots.
     follower(parts.volumes, ({ nodeId, records }) => [records.removed, where(records.nodes, id => id === nodeId),
       where(records.facts.volumes, key => ownerOf(key) === nodeId || !records.nodes.has(ownerOf(key)))]),
-    follower({ follow: link => parts.volumes.followReplica(link) }),
+    follower({ follow: () => parts.volumes.followReplica() }),
     follower(parts.agent),
     follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
     follower(parts.ports, () => []),

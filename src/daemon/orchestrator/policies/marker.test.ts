@@ -1,5 +1,6 @@
 // What the rows of services record about policies.
 import test from 'ava'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { withLoops } from '../../../base/loop.test-kit.ts'
 import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
@@ -128,6 +129,7 @@ test('many services are marked in small writes, which are not each waited for on
   const { link } = parts.state
   const [ids, write, waiting] = [affectedServices(records, new Set(idsOf('a'))), link.write, []]
   link.write = writes => waiting.push(...writes)
+  const marker = new ServiceMarker(withLoops({ clock: new FakeClock() }), link, new AbortController().signal)
   for (const [hasMajority, expected] of [[false, [8, 32]], [true, [8, 8, 8, 8, 8, 0]]]) {
     const sizes = []
     link.flush = async () => {
@@ -135,7 +137,19 @@ test('many services are marked in small writes, which are not each waited for on
       sizes.push(writes.length)
       if (hasMajority) write(writes)
     }
-    t.deepEqual([await new ServiceMarker(withLoops(parts)).mark(link, ids), sizes], [[], expected])
+    t.deepEqual([await marker.mark(ids), sizes], [[], expected])
   }
   t.deepEqual(ids.flatMap(id => markWrites(records, id)), [])
+})
+
+test('a marker writes nothing after the end of its membership', async t => {
+  const { parts, records, services, setPolicy } = setUp()
+  await services.create(input({ replicas: 0 }))
+  setPolicy('a', { ingress: [], targets: [{}] })
+  const ids = affectedServices(records, new Set(idsOf('a')))
+  const ending = new AbortController()
+  const marking = new ServiceMarker(withLoops({ clock: new FakeClock() }), parts.state.link, ending.signal).mark(ids)
+  ending.abort()
+  await marking
+  t.is(ids.flatMap(id => markWrites(records, id)).length, 1)
 })

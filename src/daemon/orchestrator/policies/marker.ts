@@ -15,47 +15,47 @@ import type { Needs } from '../../network/parts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 
-type Parts = Needs<'loops' | 'state'>
-
 /** By then, the rows that a command wrote together have normally all arrived. */
 export const REPAIR_DELAY_MS = 1000
 /** Every node verifies and applies the rows of one write without a pause. */
 const SERVICES_PER_TURN = 8
 
+/** It lives for one membership. */
 export class ServiceMarker {
-  readonly #parts: Parts
+  readonly #link: ClusterLink
+  readonly #ended: AbortSignal
   readonly #repairs: Loop
   /** IDs of the services to check. */
   readonly #due = new Set<string>()
   /** IDs of the policies whose services to check. */
   readonly #duePolicies = new Set<string>()
   #areAllDue = false
-  #unwatch: (() => void)[] = []
 
-  constructor(parts: Parts) {
-    this.#parts = parts
-    this.#repairs = parts.loops.add({ what: 'record the policies of services' }, () => this.#repair())
-  }
-
-  start(): void {
-    this.#parts.state.watch('link', () => this.#follow())
-    this.#follow()
-  }
-
-  stop(): void {
-    this.#repairs.stop()
+  constructor({ loops }: Needs<'loops'>, link: ClusterLink, ended: AbortSignal) {
+    this.#link = link
+    this.#ended = ended
+    this.#repairs = loops.add({ what: 'record the policies of services', signal: ended }, () => this.#repair())
+    const { records } = link
+    const watch = (table: Watched<unknown>, note: (key: string) => void): void => void table.watch(key => {
+      note(key)
+      this.#repairs.request(REPAIR_DELAY_MS)
+    })
+    watch(records.services, key => this.#due.add(serviceOfKey(key)))
+    watch(records.policyStamps, id => this.#duePolicies.add(id))
+    for (const table of [records.networks, records.facts.nodes]) watch(table, () => { this.#areAllDue = true })
   }
 
   /** Resolves as link.flush(), with a message for each service that could not be written. */
-  async mark(link: ClusterLink, ids: readonly string[]): Promise<string[]> {
+  async mark(ids: readonly string[]): Promise<string[]> {
+    const link = this.#link
     const messages: string[] = []
     let areStored = true
     for (let at = 0; at < ids.length; at += SERVICES_PER_TURN) {
       await nextTurn()
-      if (this.#parts.state.link !== link) return messages
+      if (this.#ended.aborted) return messages
       const { rows } = link.records.facts
       const written = ids.slice(at, at + SERVICES_PER_TURN).map(id => ({ id, before: rows.get(id) }))
-        .filter(({ id }) => this.#markOne(link, id, messages))
+        .filter(({ id }) => this.#markOne(id, messages))
       if (written.length === 0 || !areStored) continue
       await link.flush()
       // Without a majority, every further wait would last as long.
@@ -66,7 +66,8 @@ export class ServiceMarker {
   }
 
   /** Returns whether it has written the row. */
-  #markOne(link: ClusterLink, id: string, messages: string[]): boolean {
+  #markOne(id: string, messages: string[]): boolean {
+    const link = this.#link
     try {
       const writes = markWrites(link.records, id)
       if (writes.length > 0) link.write(writes)
@@ -78,30 +79,16 @@ export class ServiceMarker {
     }
   }
 
-  #follow(): void {
-    for (const unwatch of this.#unwatch) unwatch()
-    const records = this.#parts.state.link?.records
-    const watch = (table: Watched<unknown>, note: (key: string) => void): () => void => table.watch(key => {
-      note(key)
-      this.#repairs.request(REPAIR_DELAY_MS)
-    })
-    this.#unwatch = records === undefined ? [] : [
-      watch(records.services, key => this.#due.add(serviceOfKey(key))),
-      watch(records.policyStamps, id => this.#duePolicies.add(id)),
-      ...[records.networks, records.facts.nodes].map(table => watch(table, () => { this.#areAllDue = true })),
-    ]
-  }
-
   async #repair(): Promise<void> {
-    const { link } = this.#parts.state
-    if (link === null || !isResponsible(link)) return this.#forgetDue()
+    const link = this.#link
+    if (!isResponsible(link)) return this.#forgetDue()
     if (!link.replica.may('repair records')) return this.#repairs.request(REPAIR_DELAY_MS)
     const ids = this.#areAllDue ? [...link.records.facts.services.keys()]
       : [...this.#due, ...affectedServices(link.records, this.#duePolicies)]
     this.#forgetDue()
     this.#repairs.noteProgress(LONG_STUCK_MS)
     try {
-      const [message] = await this.mark(link, ids)
+      const [message] = await this.mark(ids)
       if (message !== undefined) throw new ConflictError(message)
     } catch (error) {
       for (const id of ids) this.#due.add(id)

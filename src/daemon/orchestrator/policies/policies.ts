@@ -20,15 +20,16 @@ import type { ClusterRecords } from '../../store/records/records.ts'
 import { firstVersionIn, retireVersion } from '../../store/records/versions.ts'
 import { type Acknowledged, Acknowledgements } from './acknowledgements.ts'
 import { networkPolicyViews } from './kubernetes.ts'
-import { affectedServices, ServiceMarker } from './marker.ts'
+import { affectedServices, type ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
 
-type Parts = Needs<'clock' | 'handlers' | 'log' | 'loops' | 'state'> & Readonly<{
+type Parts = Needs<'clock' | 'handlers' | 'log' | 'state'> & Readonly<{
   /** Resolves when this node enforces the policies that its records have now. */
   enforced: () => Promise<void>
   guestWarnings: Pick<GuestWarnings, 'ofPolicy'>
   kubernetes: KubernetesObjects
+  markerOf: (link: ClusterLink) => Pick<ServiceMarker, 'mark'>
 }>
 
 type NamedPolicy = PolicyRow & Readonly<{ id: string; name: string }>
@@ -36,12 +37,10 @@ type NamedPolicy = PolicyRow & Readonly<{ id: string; name: string }>
 export class Policies {
   readonly #parts: Parts
   readonly #acknowledgements: Acknowledgements
-  readonly #marker: ServiceMarker
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#acknowledgements = new Acknowledgements(parts)
-    this.#marker = new ServiceMarker(parts)
   }
 
   list(): PolicyView[] {
@@ -107,12 +106,7 @@ export class Policies {
     return { pending: (await this.#settle(link, id)).pending }
   }
 
-  start(): void {
-    this.#marker.start()
-  }
-
   stop(): void {
-    this.#marker.stop()
     this.#acknowledgements.stop()
   }
 
@@ -122,7 +116,7 @@ export class Policies {
   }
 
   async #settle(link: ClusterLink, id: string): Promise<Acknowledged> {
-    const unmarked = await this.#marker.mark(link, affectedServices(link.records, new Set([id])))
+    const unmarked = await this.#parts.markerOf(link).mark(affectedServices(link.records, new Set([id])))
     const { pending, warnings } = await this.#acknowledgements.collect(link, id)
     return { pending: [...unmarked, ...pending], warnings }
   }

@@ -1,4 +1,5 @@
 // Keeps the volume table true: this node's rows follow its volumes directory, and managers delete those of removed nodes.
+// It lives for one membership.
 //
 // After a restore or on a new disk, the cluster knows better than the directory which volumes the node had. So until the
 // node has the cluster's rows, it overwrites none of them, and counts each volume that they list and it lacks as lost.
@@ -53,44 +54,55 @@ export class VolumePublisher {
   readonly #stale = new Set<string>()
   readonly #lost = new Set<string>()
   readonly #passes: Loop
-  #link: ClusterLink | null = null
+  readonly #link: ClusterLink
+  readonly #ended: AbortSignal
+  #isWatching = false
   #isListed = false
   /** Set while the cluster may have rows of this node that it has not seen. `removed`: by a user, in that time. */
   #recovery: Readonly<{ removed: Set<string>; unwatch: () => void }> | null = null
 
-  constructor(parts: Parts, store: VolumeStore) {
+  constructor(parts: Parts, store: VolumeStore, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
     this.#store = store
-    this.#passes = parts.loops.add({ what: 'publish the volumes of this node', everyMs: LOST_POLL_MS },
+    this.#link = link
+    this.#ended = ended
+    this.#passes = parts.loops.add({ what: 'publish the volumes of this node', everyMs: LOST_POLL_MS, signal: ended },
       () => this.#pass())
-    store.onChange = name => {
-      if (this.#recovery !== null && store.find(name) === null && !store.isLost(name)) this.#recovery.removed.add(name)
-      this.#changed(name)
-    }
-    parts.state.tasks.watch((_, after, before) => {
-      if (after?.state !== before?.state) { for (const name of mountedBy((after ?? before)!)) this.#changed(name) }
-    })
   }
 
-  follow(link: ClusterLink): void {
-    if (link !== this.#link) {
-      this.#isListed = false
-      this.#watchRivals(link)
-      this.#startRecovery(link)
+  /** The first call must follow the loading of the stored rows. */
+  follow(): void {
+    if (!this.#isWatching && !this.#ended.aborted) {
+      this.#isWatching = true
+      this.#watchNode()
+      this.#watchRivals(this.#link)
+      this.#startRecovery(this.#link)
     }
-    this.#link = link
     this.#passes.run()
   }
 
   /** Must be called when the state of this node's tables has changed, before the node claims slots. */
-  followReplica(link: ClusterLink): void {
-    if (this.#recovery !== null && link.replica.may('run tasks')) this.#passes.run()
+  followReplica(): void {
+    if (this.#recovery !== null && this.#link.replica.may('run tasks')) this.#passes.run()
+  }
+
+  #watchNode(): void {
+    const store = this.#store
+    store.onChange = name => {
+      if (this.#recovery !== null && store.find(name) === null && !store.isLost(name)) this.#recovery.removed.add(name)
+      this.#changed(name)
+    }
+    const unwatch = this.#parts.state.tasks.watch((_, after, before) => {
+      if (after?.state !== before?.state) { for (const name of mountedBy((after ?? before)!)) this.#changed(name) }
+    })
+    this.#ended.addEventListener('abort', () => {
+      unwatch()
+      store.onChange = () => {}
+    }, { once: true })
   }
 
   /** The store learns of each row as it arrives, and so before any task can start. */
   #startRecovery({ nodeId, records: { facts }, replica }: ClusterLink): void {
-    this.#recovery?.unwatch()
-    this.#recovery = null
     if (!this.#store.isNewDisk && replica.state !== 'restored') return
     const unwatch = facts.volumes.watch((_, after, before) => {
       const { name, node } = (after ?? before)!
@@ -126,7 +138,6 @@ export class VolumePublisher {
   }
 
   #changed(name: string): void {
-    if (this.#link === null || this.#link !== this.#parts.state.link) return
     this.#stale.add(name)
     this.#passes.request()
   }
@@ -134,7 +145,6 @@ export class VolumePublisher {
   #pass(): void {
     this.#passes.stopInterval()
     const link = this.#link
-    if (link === null || link !== this.#parts.state.link) return
     if (this.#recovery !== null && link.replica.may('run tasks')) this.#endRecovery()
     if (!this.#isListed) this.#list()
     for (const name of this.#lost) this.#stale.add(name)
@@ -146,8 +156,7 @@ export class VolumePublisher {
   }
 
   #list(): void {
-    for (const name of [...this.#local.keys(), ...this.#store.names(), ...this.#store.lostNames()])
-      this.#stale.add(name)
+    for (const name of [...this.#store.names(), ...this.#store.lostNames()]) this.#stale.add(name)
     this.#isListed = true
   }
 
@@ -162,7 +171,7 @@ export class VolumePublisher {
       this.#lost.delete(name)
       if (this.#store.isLost(name)) {
         // Its slots stay here. Elsewhere they would start on an empty volume.
-        const isLost = this.#link!.records.facts.allows('lostVolumes')
+        const isLost = this.#link.records.facts.allows('lostVolumes')
         this.#local.set(name, { uses: this.#store.usesOf(name), ...isLost && { isLost } })
         this.#lost.add(name)
       } else if (found === null || found.isOwn) this.#local.delete(name)
@@ -207,7 +216,7 @@ export class VolumePublisher {
    * this node's copy in between, that decision covers the task, so its start must not count as a later use.
    */
   #useMs({ createdAt, service }: TaskRecord): number {
-    const { nodeId, records } = this.#link!
+    const { nodeId, records } = this.#link
     const givenUpMs = records.facts.services.get(service!.service)?.givenUp?.[nodeId] ?? -Infinity
     const row = records.tasks.get(taskKey(nodeId, service!.taskId))
     const isCovered = row !== undefined && Math.max(row.createdAt, row.claimedAt) <= givenUpMs
@@ -221,7 +230,7 @@ export class VolumePublisher {
    */
   #outrankingMs(name: string, key: string, task: TaskRecord): number {
     const { claim, service } = task
-    const { nodeId, records: { facts } } = this.#link!
+    const { nodeId, records: { facts } } = this.#link
     const current = facts.services.get(service!.service)
     const isRunning = ['running', 'paused'].includes(phaseOf(task))
     if (!isRunning || current === undefined || claim === undefined) return 0

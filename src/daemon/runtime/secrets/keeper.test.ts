@@ -43,15 +43,17 @@ async function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterR
     managers: () => managers, rpc: clientOf(identity, [], { managers: () => managers }) } as unknown as ClusterLink
   const handlers = new RpcHandlers()
   const disk = new Disk()
-  const parts = { state: { disk, link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }
+  const parts = { state: { disk }, config: { paths: { state } }, log: pino({ level: 'silent' }) }
   const clock = Object.assign(new FakeClock(NOW_MS), { after: systemClock.after })
-  const keeper = new SecretKeeper(withLoops({ ...parts, clock }))
+  const ending = new AbortController()
+  const keeper = new SecretKeeper(withLoops({ ...parts, clock }), link, ending.signal)
+  handlers.register('content', keeper.give)
   t.teardown(async () => {
-    keeper.close()
+    ending.abort()
     await disk.settled()
     rmSync(state, { recursive: true, force: true })
   })
-  return { handlers, keeper, link, state }
+  return { ending, handlers, keeper, link, state }
 }
 
 /** A manager that has the secret "key" with its row, and serves other nodes. */
@@ -61,7 +63,7 @@ async function bench(t: ExecutionContext) {
   const put = (table: string, key: string, value: object) =>
     records.apply({ table, key, value: encodeRow({ ...value }), hidden: false, stamp: 1n, writer: 'a' })
   const maker = await nodeOf(t, first, records, managers)
-  const digest = await maker.keeper.put(maker.link, 'secret', 'key', CONTENT)
+  const digest = await maker.keeper.put('secret', 'key', CONTENT)
   put('secret', contentId('secret', 'key'), { name: 'key', digest, octets: CONTENT.length, labels: {}, createdAt: 0 })
   const member = await startedFor(t, first, { handlers: maker.handlers })
   managers.push({ id: first.certificate.nodeId, address: member.target as Target })
@@ -72,12 +74,12 @@ test('another manager gets a copy by itself, and the first one knows', async t =
   const { digest, keeper, managers, member, records } = await bench(t)
   const copied = keeper.isCopied('secret', 'key', digest, 30_000)
   const other = await nodeOf(t, second, records, managers)
-  other.keeper.follow(other.link)
+  other.keeper.follow()
   t.true(await copied)
   await until(() => member.server.counters.answered === 1)
   managers.length = 0
-  t.true(await until(() => other.keeper.retain(other.link, 'secret', 'key', digest)))
-  t.deepEqual(Buffer.from(await other.keeper.content(other.link, 'secret', 'key')), CONTENT)
+  t.true(await until(() => other.keeper.retain('secret', 'key', digest)))
+  t.deepEqual(Buffer.from(await other.keeper.content('secret', 'key')), CONTENT)
 })
 
 test('a worker gets it when it has a task that uses it', async t => {
@@ -88,7 +90,7 @@ test('a worker gets it when it has a task that uses it', async t => {
   put(TABLE_SERVICE, web, firstVersion(spec, 0))
   put(TABLE_TASK, `${worker.certificate.nodeId}/task1`, { service: web, slot: '1', generation: 1, desired: 'running',
     state: 'preparing', error: '', exitCode: null, container: null, createdAt: 0, stateAt: 0 })
-  const [file, same] = await Promise.all([1, 2].map(() => node.keeper.filled(node.link, filesOf(spec))))
+  const [file, same] = await Promise.all([1, 2].map(() => node.keeper.filled(filesOf(spec))))
   t.like(file![0], { target: '/run/secrets/own', mode: 0o444 })
   t.deepEqual([file![0]!.content, same![0]!.content].map(one => Buffer.from(one)), [CONTENT, CONTENT])
 })
@@ -105,20 +107,19 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
       value: row && encodeRow({ ...records.contents.secret.get(id), stamp: undefined, ...row }) })
     const clock = new FakeClock(NOW_MS)
     const logged: string[] = []
-    const later = new SecretKeeper({ state: { link }, handlers: new RpcHandlers(), config: { paths: { state } },
-      ...withLoops({ clock, log: pino({}, { write: line => logged.push(line) }) }) })
-    t.teardown(() => later.close())
-    later.follow(link)
+    const later = new SecretKeeper({ config: { paths: { state } },
+      ...withLoops({ clock, log: pino({}, { write: line => logged.push(line) }) }) }, link, new AbortController().signal)
+    later.follow()
     clock.advance(KEPT_LOG_DELAY_MS - 1)
     t.false(logged.some(line => line.includes('in use')), 'the removal of the service may be on its way')
     clock.advance(2 * SURPLUS_MS)
     t.is(logged.filter(line => line.includes('in use was removed or replaced')).length, 1)
 
     const node = await nodeOf(t, worker, records, managers)
-    const [file] = await node.keeper.filled(node.link, filesOf(spec), web)
+    const [file] = await node.keeper.filled(filesOf(spec), web)
     t.deepEqual([Buffer.from(file!.content), file!.isTemplate], [CONTENT, true])
     const other = await nodeOf(t, second, records, managers)
-    other.keeper.follow(other.link)
+    other.keeper.follow()
     t.true(await keeper.isCopied('secret', 'key', digest, 30_000))
 
     put(TABLE_SERVICE, web, firstVersion(specOf('web', 1), 0))
@@ -127,12 +128,20 @@ for (const [what, row] of [['removed', null], ['replaced', { digest: '0'.repeat(
   })
 }
 
+test('a keeper stores nothing after the end of its membership', async t => {
+  const { ending, keeper, state } = await bench(t)
+  const storing = keeper.put('secret', 'late', CONTENT)
+  ending.abort()
+  await t.throwsAsync(storing, { message: /no longer a manager/ })
+  t.is(new Vault(state).entries.size, 1)
+})
+
 test('content that cannot be fetched is named in the error', async t => {
   const { managers, records } = await bench(t)
   const node = await nodeOf(t, worker, records, managers)
-  await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'config "key" no longer exists' })
+  await t.throwsAsync(node.keeper.content('config', 'key'), { message: 'config "key" no longer exists' })
   managers.length = 0
-  await t.throwsAsync(node.keeper.content(node.link, 'secret', 'key'),
+  await t.throwsAsync(node.keeper.content('secret', 'key'),
     { message: /^cannot fetch secret "key" from any manager: .*no known managers/ })
 })
 
@@ -152,7 +161,7 @@ test('a secret that is removed while its copy is being fetched is not written to
     return content
   })
   managers[0]!.address = member.target
-  other.keeper.follow(other.link)
+  other.keeper.follow()
   t.true(await until(() => isCopied))
   t.deepEqual([...new Vault(other.state).entries], [])
 })
@@ -160,15 +169,15 @@ test('a secret that is removed while its copy is being fetched is not written to
 test('a worker gets a registry login only while it has a task with an image of that registry', async t => {
   const { handlers, keeper, link, put } = await bench(t)
   const name = loginSecretName('a.example')
-  const digest = await keeper.put(link, 'secret', name, CONTENT)
+  const digest = await keeper.put('secret', name, CONTENT)
   put('secret', contentId('secret', name),
     { name, digest, octets: CONTENT.length, labels: { [SCOPE_LABEL]: 'a.example' }, createdAt: 0 })
   const { nodeId } = worker.certificate
   let nowMs = 0
   // Its clock leaps, so that it does not wait for rows before it refuses.
   const impatient = new RpcHandlers()
-  void new SecretKeeper({ state: { link }, handlers: impatient, config: { paths: { state: '/none' } },
-    ...withLoops({ clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 } }) })
+  impatient.register('content', new SecretKeeper({ config: { paths: { state: '/none' } },
+    ...withLoops({ clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 } }) }, link, new AbortController().signal).give)
   const ask = async (table: RpcHandlers, secret: string) =>
     table.get('content')!({ kind: 'secret', name: secret }, { member: worker.certificate } as never)
   const service = serviceIdOf('web')

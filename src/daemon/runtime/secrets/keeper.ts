@@ -1,5 +1,6 @@
 // Brings the content of secrets and configs to where it is needed. Managers store all of it, and fetch what they lack
-// from one another. A node whose tasks need some requests it from a manager, and stores nothing.
+// from one another. A node whose tasks need some requests it from a manager, and stores nothing. A keeper lives for
+// one membership.
 import type { KeyObject } from 'node:crypto'
 import { ConflictError, messageOf, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -42,12 +43,14 @@ const ROW_LOOK_MS = 50
 /** The removal of a secret may arrive before that of its service. */
 export const KEPT_LOG_DELAY_MS = 5000
 
-type KeeperParts = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state'>
+type KeeperParts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state'>
 
 type Wanted = Readonly<{ kind: ContentKind; name: string; digest: string; entry: string; isPinned: boolean }>
 
 export class SecretKeeper {
   readonly #parts: KeeperParts
+  readonly #link: ClusterLink
+  readonly #ended: AbortSignal
   readonly #looks: Loop
   readonly #copies: Loop
   readonly #calls = new Turns(CALLS_AT_ONCE)
@@ -60,52 +63,48 @@ export class SecretKeeper {
   /** The callbacks that wait until another manager has copied an entry. */
   readonly #copied = new Map<string, () => void>()
   readonly #once = new LogOnce()
-  /** Each join and each promotion brings a new object, and starts with an empty directory. */
+  /** Each promotion brings a new object, and starts with an empty directory. */
   #vaultOwner: KeyObject | null = null
   #vault: Vault | null = null
 
-  constructor(parts: KeeperParts) {
+  constructor(parts: KeeperParts, link: ClusterLink, ended: AbortSignal) {
     this.#parts = parts
-    const backoff = { firstMs: AGAIN_MS, maxMs: AGAIN_MS }
-    this.#looks = parts.loops.add({ what: 'sync the secret store', backoff }, () => this.#look())
+    this.#link = link
+    this.#ended = ended
+    const schedule = { backoff: { firstMs: AGAIN_MS, maxMs: AGAIN_MS }, signal: ended }
+    this.#looks = parts.loops.add({ ...schedule, what: 'sync the secret store' }, () => this.#look())
     this.#copies = parts.loops.add(
-      { what: 'replicate secrets and configs to this manager', severity: 'warning', backoff, callsPeers: true },
-      signal => this.#copy(signal))
-    parts.handlers.register('content', this.#give)
+      { ...schedule, what: 'replicate secrets and configs to this manager', severity: 'warning', callsPeers: true },
+      () => this.#copy())
   }
 
   /** Call when rows have changed. */
-  follow(link: ClusterLink): void {
-    if (link.isManager) this.#looks.request(GATHER_MS)
-  }
-
-  close(): void {
-    this.#looks.stop()
-    this.#copies.stop()
+  follow(): void {
+    if (this.#link.isManager) this.#looks.request(GATHER_MS)
   }
 
   /** The digest that distinguishes a content from others of the same name. */
-  digestOf(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): string {
-    return digestOf(link.identity.authorityKey!, contentId(kind, name), content)
+  digestOf(kind: ContentKind, name: string, content: Uint8Array): string {
+    return digestOf(this.#link.identity.authorityKey!, contentId(kind, name), content)
   }
 
   /**
    * Stores a content that has no row yet.
    * @returns the digest for the row
    */
-  async put(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): Promise<string> {
-    const digest = this.digestOf(link, kind, name, content)
+  async put(kind: ContentKind, name: string, content: Uint8Array): Promise<string> {
+    const digest = this.digestOf(kind, name, content)
     const entry = entryOf(contentId(kind, name), digest)
-    await this.#save(link, entry, content)
+    await this.#save(entry, content)
     this.#surplus.delete(entry)
     return digest
   }
 
   /** Keeps a content that is about to get its row from being swept. @returns false if it is not on disk */
-  retain(link: ClusterLink, kind: ContentKind, name: string, digest: string): boolean {
+  retain(kind: ContentKind, name: string, digest: string): boolean {
     const entry = entryOf(contentId(kind, name), digest)
     this.#surplus.delete(entry)
-    return this.#vaultOf(link).read(entry) !== null
+    return this.#openVault().read(entry) !== null
   }
 
   /** Whether another manager has copied it within the timeout. */
@@ -117,25 +116,25 @@ export class SecretKeeper {
   }
 
   /** Removes this manager's copy after its row was deleted. */
-  drop(link: ClusterLink, kind: ContentKind, name: string): void {
+  drop(kind: ContentKind, name: string): void {
     // The deletion may be queued, and a crash would then bring the row back. The sweep removes the content later.
     if (this.#parts.state.disk.lastJob !== null) return
-    const vault = this.#vaultOf(link)
+    const vault = this.#openVault()
     const id = contentId(kind, name)
     for (const entry of vault.entries) if (entry.startsWith(`${id}-`)) vault.remove(entry)
   }
 
   /** @throws NotFoundError if it no longer exists; ConflictError if no reachable manager has it */
-  async content(link: ClusterLink, kind: ContentKind, name: string, pin?: ContentPin): Promise<Uint8Array> {
-    const row = pin ?? link.records.contents[kind].get(contentId(kind, name))
+  async content(kind: ContentKind, name: string, pin?: ContentPin): Promise<Uint8Array> {
+    const row = pin ?? this.#link.records.contents[kind].get(contentId(kind, name))
     if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
     const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest),
       isPinned: pin !== undefined }
-    const kept = hasVault(link) ? this.#vaultOf(link).read(wanted.entry) : null
+    const kept = hasVault(this.#link) ? this.#openVault().read(wanted.entry) : null
     if (kept !== null) return kept
-    this.follow(link) // a manager that lacks it gets it again
+    this.follow() // a manager that lacks it gets it again
     try {
-      return await this.#fetch(link, wanted)
+      return await this.#fetch(wanted)
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error
       throw new ConflictError(`cannot fetch ${kind} "${name}" from any manager: ${error.message}`, { name })
@@ -147,12 +146,12 @@ export class SecretKeeper {
    * @param service the ID of the task's service
    * @throws as content()
    */
-  filled(link: ClusterLink, files: readonly PlacedFile[], service = ''): Promise<FilledFile[]> {
+  filled(files: readonly PlacedFile[], service = ''): Promise<FilledFile[]> {
     return Promise.all(files.map(async file => {
       const id = contentId(file.kind, file.name)
-      const pin = link.records.services.get(service)?.pins?.[id]
-      const row = pin ?? link.records.contents[file.kind].get(id)
-      const content = await this.content(link, file.kind, file.name, pin)
+      const pin = this.#link.records.services.get(service)?.pins?.[id]
+      const row = pin ?? this.#link.records.contents[file.kind].get(id)
+      const content = await this.content(file.kind, file.name, pin)
       return { ...file, content, ...row?.templateDriver !== undefined && { isTemplate: true } }
     }))
   }
@@ -163,11 +162,10 @@ export class SecretKeeper {
    * @throws RpcError, StorageError
    */
   async copyFrom(nodeId: string, isThorough = true): Promise<void> {
-    const { link } = this.#parts.state
-    if (link === null) return
-    const isCurrent = (): boolean => this.#parts.state.link === link && hasVault(link)
+    const link = this.#link
+    const isCurrent = (): boolean => !this.#ended.aborted && hasVault(link)
     const left = isCurrent() ? wantedOf(link).filter(({ entry }) =>
-      isThorough ? this.#vaultOf(link).read(entry) === null : !this.#vaultOf(link).entries.has(entry)) : []
+      isThorough ? this.#openVault().read(entry) === null : !this.#openVault().entries.has(entry)) : []
     while (left.length > 0 && isCurrent()) {
       await link.rpc.node(nodeId, async line => {
         const count = line.hello.repeatsContent === true ? COPIES_PER_CONNECTION : 1
@@ -175,7 +173,7 @@ export class SecretKeeper {
           const wanted = left.pop()!
           const content = await askFor(line, link, wanted)
           if (!isCurrent()) return
-          await this.#save(link, wanted.entry, content)
+          await this.#save(wanted.entry, content)
         }
       }).catch((error: unknown) => {
         if (!(error instanceof RpcError && error.reason === 'no-content')) throw error
@@ -183,37 +181,37 @@ export class SecretKeeper {
     }
   }
 
-  readonly #give: Handler<'content'> = async ({ digest, kind, name }, { member }) => {
-    const missing = refuse('no-content', `${kind} ${name} not found on this manager`)
-    const { link } = this.#parts.state
-    if (link === null) return missing
-    if (!await this.#isEntitled(link, kind, name, member)) {
+  /** Handles another member's request for a content. */
+  readonly give: Handler<'content'> = async ({ digest, kind, name }, { member }) => {
+    const missing = refuseMissing(kind, name)
+    const link = this.#link
+    if (!await this.#isEntitled(kind, name, member)) {
       return refuse('not-entitled', `${member.nodeName} runs no task of a service that uses ${kind} ${name}`)
     }
     if (!hasVault(link)) return missing
     const id = contentId(kind, name)
     const entry = entryOf(id, digest ?? link.records.contents[kind].get(id)?.digest ?? '')
-    const content = isWanted(link, { kind, name, entry }) ? this.#vaultOf(link).read(entry) : null
+    const content = isWanted(link, { kind, name, entry }) ? this.#openVault().read(entry) : null
     if (content === null) return missing
     if (member.role === 'manager') this.#copied.get(entry)?.()
     return { octets: content }
   }
 
-  async #isEntitled(link: ClusterLink, kind: ContentKind, name: string, member: Member): Promise<boolean> {
+  async #isEntitled(kind: ContentKind, name: string, member: Member): Promise<boolean> {
     const isEntitled = (): boolean => {
-      const facts = rightsFacts(link.records, member.nodeId)
-      const row = kind === 'secret' ? link.records.contents.secret.get(contentId(kind, name)) : undefined
+      const facts = rightsFacts(this.#link.records, member.nodeId)
+      const row = kind === 'secret' ? this.#link.records.contents.secret.get(contentId(kind, name)) : undefined
       const scope = row === undefined ? null : loginScopeOf(row)
       return mayHave(member, kind, name, facts) || (scope !== null && mayHaveLogin(member, scope, facts))
     }
     return await until(this.#parts.clock, isEntitled, { pollMs: ROW_LOOK_MS, timeoutMs: ROW_WAIT_MS }) ?? false
   }
 
-  #fetch(link: ClusterLink, wanted: Wanted): Promise<Uint8Array> {
+  #fetch(wanted: Wanted): Promise<Uint8Array> {
     const { entry } = wanted
     const asked = this.#asked.get(entry)
     if (asked !== undefined) return asked
-    const fetched = this.#calls.run(() => link.rpc.anyManager(line => askFor(line, link, wanted)))
+    const fetched = this.#calls.run(() => this.#link.rpc.anyManager(line => askFor(line, this.#link, wanted)))
       .finally(() => this.#asked.delete(entry))
     this.#asked.set(entry, fetched)
     return fetched
@@ -221,37 +219,36 @@ export class SecretKeeper {
 
   // ---- the copies of a manager ----
 
-  #save(link: ClusterLink, entry: string, content: Uint8Array): Promise<void> {
-    const { state } = this.#parts
-    return state.disk.run(() => {
-      if (state.link === link && hasVault(link)) return this.#vaultOf(link).save(entry, content)
+  #save(entry: string, content: Uint8Array): Promise<void> {
+    return this.#parts.state.disk.run(() => {
+      if (!this.#ended.aborted && hasVault(this.#link)) return this.#openVault().save(entry, content)
       throw new ConflictError('cannot store the secret or config: this node is no longer a manager; use another manager')
     })
   }
 
-  #vaultOf(link: ClusterLink): Vault {
-    if (this.#vaultOwner !== link.identity.authorityKey) {
+  #openVault(): Vault {
+    if (this.#vaultOwner !== this.#link.identity.authorityKey) {
       this.#vault = null
       this.#surplus.clear()
     }
-    this.#vaultOwner = link.identity.authorityKey
+    this.#vaultOwner = this.#link.identity.authorityKey
     return this.#vault ??= new Vault(this.#parts.config.paths.state)
   }
 
   #look(): void {
-    const { link } = this.#parts.state
-    if (link === null || !link.isManager) return
-    const vault = this.#vaultOf(link)
+    const link = this.#link
+    if (!link.isManager) return
+    const vault = this.#openVault()
     const wanted = wantedOf(link)
-    this.#sweep(link, vault, new Set(wanted.map(({ entry }) => entry)))
-    this.#logKept(link)
+    this.#sweep(vault, new Set(wanted.map(({ entry }) => entry)))
+    this.#logKept()
     if (wanted.some(({ entry }) => !vault.entries.has(entry))) this.#copies.run()
   }
 
-  #sweep(link: ClusterLink, vault: Vault, wanted: ReadonlySet<string>): void {
+  #sweep(vault: Vault, wanted: ReadonlySet<string>): void {
     const nowMs = this.#parts.clock.nowMs()
     for (const entry of vault.entries) {
-      if (wanted.has(entry) || !link.replica.may('delete secrets')) {
+      if (wanted.has(entry) || !this.#link.replica.may('delete secrets')) {
         this.#surplus.delete(entry)
         continue
       }
@@ -264,10 +261,11 @@ export class SecretKeeper {
     }
     const due = Math.min(...this.#surplus.values()) + SURPLUS_MS
     if (due < Infinity) this.#looks.request(due - nowMs)
-    else if (!link.replica.may('delete secrets')) this.#looks.request(AGAIN_MS)
+    else if (!this.#link.replica.may('delete secrets')) this.#looks.request(AGAIN_MS)
   }
 
-  #logKept({ records }: ClusterLink): void {
+  #logKept(): void {
+    const { records } = this.#link
     const { clock, log } = this.#parts
     const before = this.#keptSince
     this.#keptSince = new Map()
@@ -284,26 +282,28 @@ export class SecretKeeper {
     }
   }
 
-  async #copy(signal: AbortSignal): Promise<void> {
-    const { state } = this.#parts
-    const { link } = state
-    if (link === null) return
-    const isCurrent = (): boolean => !signal.aborted && state.link === link && link.isManager
+  async #copy(): Promise<void> {
+    const link = this.#link
+    const isCurrent = (): boolean => !this.#ended.aborted && link.isManager
     for (const wanted of wantedOf(link)) {
       const { entry, kind, name } = wanted
       if (!isCurrent()) return
-      if (this.#vaultOf(link).entries.has(entry)) continue
+      if (this.#openVault().entries.has(entry)) continue
       this.#copies.noteProgress()
       try {
-        const content = await this.#fetch(link, wanted)
+        const content = await this.#fetch(wanted)
         if (!isCurrent() || !isWanted(link, wanted)) continue
-        await this.#save(link, entry, content)
+        await this.#save(entry, content)
         this.#looks.request(GATHER_MS) // its row may have been deleted meanwhile
       } catch (error) {
         this.#copies.fail(new ConflictError(`${kind} ${name}: ${messageOf(error)}`))
       }
     }
   }
+}
+
+export function refuseMissing(kind: ContentKind, name: string): ReturnType<typeof refuse> {
+  return refuse('no-content', `${kind} ${name} not found on this manager`)
 }
 
 /** A demoted manager serves its copies until another manager has them. */

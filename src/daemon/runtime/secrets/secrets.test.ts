@@ -27,17 +27,17 @@ function bench(isManager = true, managers = [{ id: 'n1' }]) {
     } } as unknown as ClusterLink
   const kept = new Map<string, Uint8Array>()
   const keeper = {
-    put: (_: unknown, kind: string, name: string, content: Uint8Array) => {
+    put: (kind: string, name: string, content: Uint8Array) => {
       kept.set(`${kind} ${name}`, content)
       return 'ab'.repeat(32)
     },
     digestOf: () => 'ab'.repeat(32),
-    retain: (_: unknown, kind: string, name: string) => kept.has(`${kind} ${name}`),
+    retain: (kind: string, name: string) => kept.has(`${kind} ${name}`),
     isCopied: async () => true,
-    drop: (_: unknown, kind: string, name: string) => void kept.delete(`${kind} ${name}`),
-    content: async (_: unknown, kind: string, name: string) => kept.get(`${kind} ${name}`)!,
+    drop: (kind: string, name: string) => void kept.delete(`${kind} ${name}`),
+    content: async (kind: string, name: string) => kept.get(`${kind} ${name}`)!,
   }
-  const secrets = new Secrets({ state: { link }, log: pino({ level: 'silent' }), keeper,
+  const secrets = new Secrets({ state: { link }, log: pino({ level: 'silent' }), keeperOf: () => keeper,
     clock: { nowMs: () => 0, wallMs: () => Date.UTC(2026, 0) } })
   /** What the service web uses, and used before. */
   const use = (names: string[], before: string[] = [], state: string | null = null) => {

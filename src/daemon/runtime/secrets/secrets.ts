@@ -25,7 +25,7 @@ import type { ConfigView, SecretInput, SecretUpdate, SecretView } from './views.
 export const COPY_WAIT_MS = 3000
 
 type Parts = Needs<'log' | 'clock' | 'state'> & Readonly<{
-  keeper: Pick<SecretKeeper, 'content' | 'digestOf' | 'drop' | 'isCopied' | 'put' | 'retain'>
+  keeperOf: (link: ClusterLink) => Pick<SecretKeeper, 'content' | 'digestOf' | 'drop' | 'isCopied' | 'put' | 'retain'>
 }>
 
 type Named = ContentRow & Readonly<{ id: string }>
@@ -52,7 +52,7 @@ export class Secrets {
   async config(which: string): Promise<ConfigView> {
     const link = this.#managing('read config data')
     const view = this.get('config', which)
-    const content = await this.#parts.keeper.content(link, 'config', view.name)
+    const content = await this.#parts.keeperOf(link).content('config', view.name)
     return { ...view, data: Buffer.from(content).toString('base64') }
   }
 
@@ -60,7 +60,7 @@ export class Secrets {
   async create(kind: ContentKind, input: SecretInput): Promise<SecretView> {
     const { content, keep = false, labels, name, replace = false, templateDriver } = input
     const link = this.#managing(`create ${kind}s`)
-    const { clock, keeper, log } = this.#parts
+    const { clock, keeperOf, log } = this.#parts
     checkInput(kind, name, content)
     const id = contentId(kind, name)
     let copied: Promise<boolean> | null = null
@@ -68,7 +68,7 @@ export class Secrets {
     const plan: Plan<SecretView | null> = () => {
       const known = namedOf(link, kind)
       const before = known.find(one => one.name === name)
-      if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
+      if (keep && before?.digest === keeperOf(link).digestOf(kind, name, content)
         && before.templateDriver === templateDriver) return { writes: [], result: () => viewOf(link, kind, before) }
       if (before !== undefined && !replace) {
         throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
@@ -86,10 +86,10 @@ export class Secrets {
       const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs(),
         ...version > 1 && { version } }
       checkRow(kind, row)
-      const digest = keeper.digestOf(link, kind, name, content)
-      if (!keeper.retain(link, kind, name, digest)) return unstored
+      const digest = keeperOf(link).digestOf(kind, name, content)
+      if (!keeperOf(link).retain(kind, name, digest)) return unstored
       return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
-        if (link.managers().length > 1) copied = keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
+        if (link.managers().length > 1) copied = keeperOf(link).isCopied(kind, name, digest, COPY_WAIT_MS)
         log.info({ kind, name, id }, 'secret or config created')
         return viewOf(link, kind, { ...row, digest, id })
       } }
@@ -105,7 +105,7 @@ export class Secrets {
     let view = lacksContent() ? null : await link.change(plan)
     while (view === null) {
       link.checkManager(`create ${kind}s`)
-      await keeper.put(link, kind, name, content)
+      await keeperOf(link).put(kind, name, content)
       view = await link.change(plan)
     }
     await link.replicateContents()
@@ -118,7 +118,7 @@ export class Secrets {
   /** Replaces the labels. @throws ConflictError for a stale version; UsageError for other content */
   async update(kind: ContentKind, which: string, { content, labels, version }: SecretUpdate): Promise<SecretView> {
     const link = this.#managing(`update ${kind}s`)
-    const { clock, keeper } = this.#parts
+    const { clock, keeperOf } = this.#parts
     return link.change(() => {
       const before = findNamed(kind, namedOf(link, kind), which)
       const { id, name, version: current = 1 } = before
@@ -126,7 +126,7 @@ export class Secrets {
         throw new ConflictError(`update out of sequence: ${kind} "${name}" is at version ${current}, not ${version}; `
           + 'inspect it again and retry', { name, version: current })
       }
-      if (content !== undefined && keeper.digestOf(link, kind, name, content) !== before.digest) {
+      if (content !== undefined && keeperOf(link).digestOf(kind, name, content) !== before.digest) {
         throw new UsageError(`the data of ${kind} "${name}" cannot be changed: only updates to Labels are allowed; `
           + 'create one with another name and update the services to use it', { name })
       }
@@ -150,7 +150,7 @@ export class Secrets {
       }
       const retired = retireVersion(link.records, kind, link.records.contents[kind].get(id)?.version)
       return { writes: [{ table: kind, key: id, value: null }, ...retired], result: () => {
-        if (!link.records.contents[kind].has(id)) this.#parts.keeper.drop(link, kind, name)
+        if (!link.records.contents[kind].has(id)) this.#parts.keeperOf(link).drop(kind, name)
         this.#parts.log.info({ kind, name, id }, 'secret or config removed')
       } }
     }, { isRemoval: true })

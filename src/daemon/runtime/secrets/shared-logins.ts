@@ -6,11 +6,12 @@ import {
 import type { Needs } from '../../network/parts.ts'
 import type { Auths, ClusterLogins } from '../images/logins.ts'
 import { rightsFacts } from '../../store/records/facts.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
 import type { SecretKeeper } from './keeper.ts'
 import type { Secrets } from './secrets.ts'
 
 type Parts = Needs<'log' | 'state'> & Readonly<{
-  keeper: Pick<SecretKeeper, 'content'>
+  keeperOf: (link: ClusterLink) => Pick<SecretKeeper, 'content'>
   secrets: Pick<Secrets, 'create' | 'remove'>
 }>
 
@@ -41,7 +42,7 @@ export class SharedLogins implements ClusterLogins {
   }
 
   async authsFor(image: string): Promise<Auths> {
-    const { log, state: { link }, keeper } = this.#parts
+    const { log, state: { link }, keeperOf } = this.#parts
     if (link === null) return {}
     // podman decides which registries a short name is looked up in.
     const wanted = this.scopes().filter(scope => (!hasRegistry(image) || isInScope(image, scope))
@@ -49,7 +50,7 @@ export class SharedLogins implements ClusterLogins {
     const auths: Auths = {}
     await Promise.all(wanted.map(async scope => {
       try {
-        auths[scope] = { auth: Buffer.from(await keeper.content(link, 'secret', loginSecretName(scope))).toString() }
+        auths[scope] = { auth: Buffer.from(await keeperOf(link).content('secret', loginSecretName(scope))).toString() }
       } catch (error) {
         if (!(error instanceof TapmeshError)) throw error
         log.warn({ registry: scope, err: error }, 'failed to fetch shared registry login; pulling without it')
