@@ -4,7 +4,6 @@ import { DatabaseSync } from 'node:sqlite'
 import test from 'ava'
 import { holdSyncs } from '../../base/syncs.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
-import { decodePermit } from '../../cluster/services/tasks/permit-message.ts'
 import { Permits } from '../../cluster/services/tasks/permits.ts'
 import { startNode, startTestDaemon } from './daemon.test-kit.ts'
 
@@ -33,10 +32,9 @@ test.serial('the owner of a slot grants no permit if the disk then refuses the r
   t.teardown(() => [Object.assign(Permits.prototype, { hear }), Object.assign(DatabaseSync.prototype, { exec })])
   const heard = { request: 0, grant: 0 }
   let isDelivered = false
-  Permits.prototype.hear = function(from, bytes) {
-    const message = decodePermit(bytes)
-    if (message !== null) heard[message.kind] += 1
-    return isDelivered && hear.call(this, from, bytes)
+  Permits.prototype.hear = function(message) {
+    heard[message.kind] += 1
+    return isDelivered && hear.call(this, message)
   }
   const requests = (count: number, before = heard.request) =>
     until(() => heard.grant > 0 || heard.request >= before + count, 'requests for the slot')

@@ -30,6 +30,10 @@ export type Surroundings = Readonly<{
    * Empty: that is not known yet. null: there is none.
    */
   occupantOf?: (service: string, slot: string) => string | null
+  /** Whether a process runs in a slot on this node or is about to, even if its exit cannot be recorded. Default: true. */
+  mayHaveProcess?: (service: string, slot: string) => boolean
+  /** Whether another node is reachable, and counts as down only because its disk has failed. */
+  isSuspended?: (node: string) => boolean
   /** false while a floating address is moving away from a running task. It is called until the task may stop. */
   mayStop?: (task: string, service: string) => boolean
   /** Whether the rows that this node has written are on its disk. */
@@ -75,8 +79,8 @@ export type StartOrder = Readonly<{
   isStandby: boolean
 }>
 
-/** A message to the node of this id. It may be lost. */
-export type Word = Readonly<{ to: string; octets: Uint8Array }>
+/** A message to the node of this id. It may be lost. Unless it `skipsDisk`, it waits until this node's rows are saved. */
+export type Word = Readonly<{ to: string; octets: Uint8Array; skipsDisk?: boolean }>
 
 export type Orders = Readonly<{
   /** To be written before anything is started. */

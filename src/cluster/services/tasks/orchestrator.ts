@@ -20,7 +20,7 @@ import { MajorityGate } from './majority-gate.ts'
 import type { JudgePurpose, LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
-import { PERMIT_MESSAGE } from './permit-message.ts'
+import { decodePermit, PERMIT_MESSAGE } from './permit-message.ts'
 import { Permits } from './permits.ts'
 import { serviceOfKey, tombstoneKey, TombstoneSweeper } from '../removals.ts'
 import { RESERVATION_MESSAGE } from './reservation-message.ts'
@@ -29,6 +29,7 @@ import { RolloutDriver } from '../rollout/rollout.ts'
 import { previousKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { compareSlots, policyIn, replaceOrder } from '../slots.ts'
+import { SharedWriters } from './shared-writers.ts'
 import { Starts } from './starts.ts'
 import { type Step, TaskAgenda } from './step.ts'
 import { Takeovers } from './takeovers.ts'
@@ -67,6 +68,7 @@ export class Orchestrator {
   /** By slotKey(), by the ids of own tasks, and by service id. */
   readonly #due = { slots: new Agenda(), tasks: new TaskAgenda(), services: new Agenda() }
   readonly #permits: Permits
+  readonly #writers: SharedWriters
   readonly #reservations: Reservations
   readonly #gate: MajorityGate
   readonly #starts: Starts
@@ -87,10 +89,11 @@ export class Orchestrator {
     this.#own = new OwnTasks(options.node, options.restored, now)
     for (const own of this.#own) this.#terms.add(own, true)
     this.#permits = new Permits(options.node, this.#own, this.#due.tasks)
+    this.#writers = new SharedWriters(options.node, this.#own, this.#due.tasks)
     this.#gate = new MajorityGate(options.node, this.#due.tasks)
     this.#takeovers = new Takeovers(options.node)
     this.#reservations = new Reservations(options.node, this.#due.tasks)
-    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits, this.#gate, this.#reservations)
+    this.#starts = new Starts(this.#due.tasks, this.#terms, this.#permits, this.#gate, this.#reservations, this.#writers)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
   }
@@ -101,12 +104,20 @@ export class Orchestrator {
    */
   hear(nowMs: number, from: string | null, octets: Uint8Array): boolean {
     if (octets[0] === RESERVATION_MESSAGE) return this.#reservations.hear(from, octets)
-    return octets[0] === PERMIT_MESSAGE ? this.#permits.hear(from, octets) : this.#drains.hear(nowMs, from, octets)
+    if (octets[0] !== PERMIT_MESSAGE) return this.#drains.hear(nowMs, from, octets)
+    const message = decodePermit(octets)
+    if (message === null || message.from !== from) return false
+    return ['stop', 'stopped'].includes(message.kind) ? this.#writers.hear(message) : this.#permits.hear(message)
   }
 
   /** Whether a task of this node has not ended, and was not taken back before it began. */
   isLive(task: string): boolean {
     return this.#own.get(task)?.isLive === true
+  }
+
+  /** Whether a task that has no process yet may get one. */
+  maySpawn(task: string): boolean {
+    return this.isLive(task) && this.#own.get(task)!.row.desired === 'running'
   }
 
   /** Whether a task has been kept as history of a service that was scaled to 0. */
@@ -190,6 +201,7 @@ export class Orchestrator {
     }
     const { services, slots } = this.#takeChanges(step)
     this.#permits.answer(step)
+    this.#writers.answer(step)
     this.#reservations.begin(step)
     this.#gate.begin(step)
     this.#evacuation.begin(step, this.#own)
@@ -204,7 +216,7 @@ export class Orchestrator {
     let wakeAtMs = nowMs + (this.#mayJudge ? this.#terms.lookInMs : APART_LOOK_MS)
     wakeAtMs = Math.min(wakeAtMs, this.#reservations.wakeAtMs(nowMs))
     const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
-    words.push(...this.#permits.takeWords(step), ...this.#reservations.takeWords())
+    words.push(...this.#permits.takeWords(step), ...this.#writers.takeWords(), ...this.#reservations.takeWords())
     return { ...orders, writes: [...orders.writes, ...managed], words,
       calls: [...new Set([...this.#terms.rollCall.take(nowMs), ...this.#gate.rollCall.take(nowMs)])],
       wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }

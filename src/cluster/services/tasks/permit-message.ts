@@ -6,7 +6,8 @@ import { OctetReader, OctetWriter } from '../../tables/octets.ts'
 export const PERMIT_MESSAGE = 0x50
 /** So that a message fits into a datagram. */
 export const PERMIT_CLAIMS_MAX = 12
-const KINDS = ['request', 'grant'] as const
+/** `stop` goes only to a suspended node, which responds with `stopped`: see shared-writers.ts. */
+const KINDS = ['request', 'grant', 'stop', 'stopped'] as const
 
 export type Claim = Readonly<{ task: string; service: string; slot: string }>
 

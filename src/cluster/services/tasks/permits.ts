@@ -21,7 +21,7 @@ import { isExclusive } from '../spec/node-loss.ts'
 import { type VolumeFact, volumeKey } from '../volume-rows.ts'
 import type { OwnTask } from './own-task.ts'
 import type { OwnTasks } from './own-tasks.ts'
-import { type Claim, decodePermit, encodePermit, PERMIT_CLAIMS_MAX, type PermitMessage } from './permit-message.ts'
+import { type Claim, encodePermit, PERMIT_CLAIMS_MAX, type PermitMessage } from './permit-message.ts'
 import type { Step, TaskAgenda } from './step.ts'
 import { isLaunched } from './task-state.ts'
 
@@ -50,13 +50,11 @@ export class Permits {
     this.#due = due
   }
 
-  /** Returns whether to step. @param from the node at whose address the message originated */
-  hear(from: string | null, bytes: Uint8Array): boolean {
-    const message = decodePermit(bytes)
-    if (message === null || message.from !== from) return false
+  /** Returns whether to step. */
+  hear(message: PermitMessage): boolean {
     if (message.kind === 'request') return this.#inbox.length < INBOX_MAX && this.#inbox.push(message) > 0
     for (const own of message.claims.flatMap(({ task }) => this.#own.get(task) ?? [])) {
-      this.#rounds.get(own)?.grantedBy.add(from)
+      this.#rounds.get(own)?.grantedBy.add(message.from)
       this.#due.mark(own.id)
     }
     return true

@@ -13,6 +13,7 @@ import type { MajorityGate } from './majority-gate.ts'
 import type { OwnTask } from './own-task.ts'
 import type { Permits } from './permits.ts'
 import type { Reservations } from './reservations.ts'
+import type { SharedWriters } from './shared-writers.ts'
 import type { Step, TaskAgenda } from './step.ts'
 import { isLaunched } from './task-state.ts'
 import type { Terms } from './terms.ts'
@@ -32,17 +33,20 @@ export class Starts {
   readonly #permits: Permits
   readonly #gate: MajorityGate
   readonly #reservations: Reservations
+  readonly #writers: SharedWriters
   /** Shared by the tasks that were claimed together: when one of them last got its addresses. */
   readonly #batches = new WeakMap<OwnTask, { servedMs: number }>()
   /** Of standby tasks: since when the node of the task that they replace has been unreachable. */
   readonly #orphanedMs = new WeakMap<OwnTask, number>()
 
-  constructor(due: TaskAgenda, terms: Terms, permits: Permits, gate: MajorityGate, reservations: Reservations) {
+  constructor(due: TaskAgenda, terms: Terms, permits: Permits, gate: MajorityGate, reservations: Reservations,
+    writers: SharedWriters) {
     this.#due = due
     this.#terms = terms
     this.#permits = permits
     this.#gate = gate
     this.#reservations = reservations
+    this.#writers = writers
   }
 
   /** @param tasks claimed in one step */
@@ -86,7 +90,10 @@ export class Starts {
   #isSlotFree(step: Step, own: OwnTask, plan: SlotPlan): boolean {
     const { now, occupantOf } = step
     const error = occupantOf?.(own.row.service, own.row.slot) ?? this.#permits.whyVolumeIsBusy(step, plan)
-    if (error === null) return this.#permits.acquire(step, own, plan) && this.#gate.mayStart(step, own)
+    if (error === null) {
+      return this.#permits.acquire(step, own, plan) && this.#gate.mayStart(step, own)
+        && this.#writers.mayStart(step, own, plan)
+    }
     own.apply({ type: 'delayed', error }, now)
     this.#due.markAt(own.id, now.nowMs + OCCUPANT_POLL_MS)
     return false

@@ -64,6 +64,8 @@ export class ServiceAgent {
   readonly #local = new Map<string, string>()
   /** Standby tasks that are ready, each with the function that lets it go on. */
   readonly #standby = new Map<string, () => void>()
+  /** Tasks whose start can no longer be called off, until it has ended. */
+  readonly #spawning = new Set<string>()
   readonly #link: ClusterLink
   readonly #ended: AbortSignal
   readonly #steps: Loop
@@ -151,7 +153,10 @@ export class ServiceAgent {
     try {
       const orders = machine.step(this.#now(), this.#surroundings(link), events)
       if (orders.writes.length > 0) link.write(orders.writes)
-      for (const { to, octets } of orders.words) link.send(to, octets)
+      for (const { octets, skipsDisk, to } of orders.words) {
+        if (skipsDisk === true) link.sendNow(to, octets)
+        else link.send(to, octets)
+      }
       if (orders.calls.length > 0) link.ping(orders.calls)
       for (const order of orders.starts) void this.#start(order, link)
       this.#release([...this.#standby.keys()].filter(id => !machine.isLive(id) || machine.isReleased(id)))
@@ -189,6 +194,8 @@ export class ServiceAgent {
       isSaved: () => state.unsaved.size === 0 && state.disk.lastJob === null,
       occupantOf: (service, slot) => !this.#isRecovered ? ''
         : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,
+      mayHaveProcess: (service, slot) => this.#mayHaveProcess(service, slot),
+      isSuspended: id => link.records.suspended.has(id) && link.records.nodes.get(id)?.hidden === false,
       lackOf(network, key) {
         if (!lacks.has(network)) lacks.set(network, link.records.leaseBook.lacksOf(network, clock.wallMs(), restMs))
         return lacks.get(network)!.get(key) ?? null
@@ -213,6 +220,17 @@ export class ServiceAgent {
         + `PID ${pids.slice(0, PIDS_SHOWN_MAX).join(', ')}; if they remain, check their storage or reboot the node`)
     }
     return occupants
+  }
+
+  /** A start or an exit may wait for a disk that hangs, so this asks the kernel. */
+  #mayHaveProcess(service: string, slot: string): boolean {
+    const { state, tasks } = this.#parts
+    if (!this.#isRecovered) return true
+    const isInSlot = (one: Readonly<{ service: string; slot: string }>): boolean =>
+      one.service === service && one.slot === slot
+    if ([...tasks.remnants.all.values()].some(isInSlot)) return true
+    return state.tasks.list().some(task => task.service !== null && isInSlot(task.service)
+      && (this.#spawning.has(task.service.taskId) || tasks.hasProcess(task)))
   }
 
   #tell(event: LocalEvent): void {
@@ -256,6 +274,8 @@ export class ServiceAgent {
       this.#tell({ type: 'refused', task: order.task,
         error: `${cause}${(error as Error).message}`.slice(0, ERROR_LETTERS_MAX),
         isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
+    } finally {
+      this.#spawning.delete(order.task)
     }
   }
 
@@ -282,9 +302,10 @@ export class ServiceAgent {
     const untilMs = clock.nowMs() + ADDRESS_WAIT_MS
     for (;;) {
       try {
-        return await tasks.start(spec, () => {
+        return await tasks.start(spec, isLast => {
           if (this.#ended.aborted) throw new NotFoundError('this node has left the cluster')
-          if (this.#machine?.isLive(id) !== true) throw new NotFoundError('task was shut down before it started')
+          if (this.#machine?.maySpawn(id) !== true) throw new NotFoundError('task was shut down before it started')
+          if (isLast) this.#spawning.add(id)
         })
       } catch (error) {
         if (!(error instanceof ConflictError) || clock.nowMs() >= untilMs) throw error

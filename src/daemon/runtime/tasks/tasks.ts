@@ -136,6 +136,12 @@ export class Tasks {
     return hasEnded(task) && this.#exits.of(task) === undefined
   }
 
+  /** Unlike its record, this is up to date while changes wait for the disk. */
+  hasProcess(task: TaskRecord): boolean {
+    const cgroup = this.#cgroups.pathOf(task)
+    return (task.pid !== null && isProcess(task.pid, task.pidStart ?? '')) || (cgroup !== null && isCgroupPopulated(cgroup))
+  }
+
   /**
    * The task when its process has ended; at once when it has ended already, or never had one.
    * @param signal required for a client's wait, which otherwise stays in memory for as long as the task runs
@@ -171,9 +177,10 @@ export class Tasks {
    * Creates a task, and waits until it is set up or has ended. It takes its own turns, and holds none while the shim
    * works.
    * @param spec  of withFiles()
-   * @param check called in the turn that creates the task, and again after each wait for the disk; it throws to call the start off
+   * @param check called in the turn that creates the task, and again after each wait for the disk; it throws to call the
+   *              start off. After the call with `isLast`, the task gets its process.
    */
-  async start(spec: TaskSpec, check: () => void): Promise<TaskView> {
+  async start(spec: TaskSpec, check: (isLast?: true) => void): Promise<TaskView> {
     // The cluster starts first. The restore would take this task for one that the previous daemon has left.
     await this.#recovered.promise
     if (spec.service == null) await this.unit.waitForStart(this.#clock)
@@ -214,12 +221,12 @@ export class Tasks {
     await this.streams.end(task, this.#homeOf(task))
   }
 
-  async #launch(task: TaskRecord, spec: TaskSpec, check = (): void => {}): Promise<Created> {
+  async #launch(task: TaskRecord, spec: TaskSpec, check: (isLast?: true) => void = () => {}): Promise<Created> {
     try {
       await this.#parts.state.disk.saved()
       check()
       await this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
-      check()
+      check(true)
       if (task.networkContainer !== undefined) await joinNetwork(this.#parts, task, owner => this.#share(owner))
       await this.attach(task)
       if (task.command.length > 0) return { task, setUp: this.#spawn(task, spec) }
