@@ -111,7 +111,7 @@ test('a node whose tables lack the task of a slot does not get the slot', t => {
   for (let nowMs = 0; nowMs < 30_000; nowMs += 1000) t.deepEqual(b.request(nowMs, arbiter).writes, [])
 })
 
-test('an arbiter that has missed the removal of a task does not keep its slot vacant for ever', t => {
+test('an arbiter that has missed the removal of a task does not keep its slot vacant indefinitely', t => {
   const [b, arbiter] = [new Node(B), makeArbiter([taskOn(A, 'running')])]
   for (let nowMs = 0; nowMs < REFUSED_MAX_MS; nowMs += 1000) t.deepEqual(b.request(nowMs, arbiter).writes, [])
   t.is(b.step(REFUSED_MAX_MS).writes.length, 1)
