@@ -8,10 +8,12 @@
 //   SIMULATION_PRINT=1                  prints the histories that pass too
 //   SIMULATION_LOG=LEVEL                prints the logs of the daemons
 import type { ExecutionContext } from 'ava'
-import { type Cluster, type Outcome, PATIENCE_MS } from './cluster.test-kit.ts'
+import { type Cluster, type Outcome, PATIENCE_MS, type Step } from './cluster.test-kit.ts'
 import { seedRandomness, simulateTime } from './time.test-kit.ts'
 
 export interface Checker {
+  /** Takes a step that the cluster does not know. False for any other step. */
+  take?(step: Step): boolean
   /**
    * It may let time pass. `note` adds a line to the transcript.
    * @returns violations, each as "KIND: DETAILS"
@@ -70,7 +72,9 @@ export async function runHistory<C extends Cluster>(kind: Kind<C>, seed: number,
     for (const step of script(cluster)) {
       steps.push(step)
       transcript.push(step)
-      const outcome = await unlessStuck(cluster.take(step))
+      const outcome = checkers.some(checker => checker.take?.(cluster.parse(step)))
+        ? { ...cluster.parse(step), code: 0, output: '', before: cluster.view }
+        : await unlessStuck(cluster.take(step))
       if (outcome === null) {
         steps.pop()
         transcript.pop()

@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { pino } from 'pino'
 import { systemClock } from '../../base/clock.ts'
 import { type Config, parseConfig } from '../../daemon/common/config.ts'
+import type { Control } from '../../daemon/control.ts'
 import { fakeHostSettings, startOnFakeKernel } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { type FakeProcess, processes } from '../../daemon/fake-kernel/processes.test-kit.ts'
 import { cli, type Ended } from '../cli/cli.test-kit.ts'
@@ -23,6 +24,8 @@ export class Host {
   config: Config
   /** For observations. Changes go through the command line. */
   readonly client: Client
+  /** For observations that must take no time. Null unless the daemon serves. */
+  control: Control | null = null
   /** Its node ID since it last joined. */
   id = ''
   /** It has seen every change: it was up, or all other nodes were down too, and it was not restored since. */
@@ -92,6 +95,7 @@ export class Host {
     const { makeHandlers, startOnFakeKernel, startServer } = this.#program
     const daemon = await startOnFakeKernel(this.config, log, clock)
     const server = await startServer({ socketPath: this.#socketPath, handlers: makeHandlers(daemon.control), log })
+    this.control = daemon.control
     this.#prepareRestart = () => daemon.prepareRestart()
     this.#stop = () => server.close().then(() => daemon.stop())
   }
@@ -102,6 +106,7 @@ export class Host {
   }
 
   async stop(): Promise<void> {
+    this.control = null
     await this.#stop?.()
     this.#stop = null
   }

@@ -18,7 +18,8 @@ const losses = new Map<string, Readonly<{ allMs: number; halfMs: number; smallBy
 /** By node name, for the hosts whose certificates may still have an earlier address. */
 export const changedAddresses = new Map<string, string>()
 
-const isCut = (from: string, to: string): boolean => cuts.has(`${from} ${to}`) || silenced.has(from) || silenced.has(to)
+export const isCut = (from: string, to: string): boolean =>
+  cuts.has(`${from} ${to}`) || silenced.has(from) || silenced.has(to)
 
 export const isSilenced = (address: string): boolean => silenced.has(address)
 export const hasCuts = (): boolean => cuts.size > 0

@@ -4,33 +4,32 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import test from 'ava'
 import { sized } from '../../base/sizes.test-kit.ts'
 import { journalPath } from './application.test-kit.ts'
-import { Cluster } from './cluster.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, runHistory, stepsIn } from './history.test-kit.ts'
-import { Operator } from './operator.test-kit.ts'
-import { VolumeChecker } from './volume-checker.test-kit.ts'
+import { VOLUME_HISTORIES } from './kinds.test-kit.ts'
+import { checkVerdicts } from './outage-operator.test-kit.ts'
+import { SHORTFALL_KINDS } from './shortfalls.test-kit.ts'
 
-const VOLUMES = { Cluster, checkers: [VolumeChecker] }
 const HISTORIES = new URL('volume-histories/', import.meta.url)
 const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(3, 12))
-const MOVES = Number(process.env['SIMULATION_MOVES'] ?? 20)
 
 if (REPLAY !== undefined) {
   test.serial(`the history in ${REPLAY}`, t =>
-    checkHistory(t, VOLUMES, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
+    checkHistory(t, VOLUME_HISTORIES, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
-    test.serial(`volumes keep their data with seed ${seed}`, t =>
-      checkHistory(t, VOLUMES, seed, cluster => new Operator(cluster, seed).steps(MOVES)))
+    test.serial(`volumes keep their data with seed ${seed}`, t => VOLUME_HISTORIES.checkSeed(t, seed))
   }
+  const kinds = FIRST_SEED === 1 && SEEDS >= 3 ? SHORTFALL_KINDS : []
+  test.serial('the histories reach outages, and recover', t => checkVerdicts(t, SEEDS, kinds))
 }
 
 for (const name of readdirSync(HISTORIES)) {
   test.serial(`volumes keep their data in the history ${name}`, t =>
-    checkHistory(t, VOLUMES, 1, () => stepsIn(readFileSync(new URL(name, HISTORIES), 'utf8'))))
+    checkHistory(t, VOLUME_HISTORIES, 1, () => stepsIn(readFileSync(new URL(name, HISTORIES), 'utf8'))))
 }
 
 test.serial('the checker notices data that disappears, and a task that starts without it', async t => {
-  const { transcript } = await runHistory(VOLUMES, 1, function*({ hosts: [host] }) {
+  const { transcript } = await runHistory(VOLUME_HISTORIES, 1, function*({ hosts: [host] }) {
     yield 'node1: service create -d --name db --mount type=volume,src=pgdata,dst=/mnt/data -- sleep 600'
     yield 'node1: !wait 30'
     yield 'node1: !power-off'

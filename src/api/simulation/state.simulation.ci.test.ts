@@ -5,22 +5,24 @@ import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
 import { sized } from '../../base/sizes.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
-import { STATE, StateOperator } from './state-operator.test-kit.ts'
+import { STATE_HISTORIES } from './kinds.test-kit.ts'
+import { checkVerdicts } from './outage-operator.test-kit.ts'
 
 const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(2, 4))
 const HISTORIES = `${import.meta.dirname}/histories`
 
 if (REPLAY !== undefined) {
   test.serial(`the history in ${REPLAY}`, t =>
-    checkHistory(t, STATE, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
+    checkHistory(t, STATE_HISTORIES, FIRST_SEED, () => stepsIn(readFileSync(REPLAY!, 'utf8'))))
 } else {
   // Each has found a real or a planted bug. Its first line states the rule.
   for (const name of process.env['SIMULATION_SEED'] === undefined ? readdirSync(HISTORIES) : []) {
     const text = readFileSync(`${HISTORIES}/${name}`, 'utf8')
-    test.serial(`${name}: ${text.slice(2, text.indexOf('\n'))}`, t => checkHistory(t, STATE, 1, () => stepsIn(text)))
+    test.serial(`${name}: ${text.slice(2, text.indexOf('\n'))}`, t =>
+      checkHistory(t, STATE_HISTORIES, 1, () => stepsIn(text)))
   }
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {
-    test.serial(`the cluster state survives faults with seed ${seed}`, t =>
-      checkHistory(t, STATE, seed, cluster => new StateOperator(cluster, seed).steps()))
+    test.serial(`the cluster state survives faults with seed ${seed}`, t => STATE_HISTORIES.checkSeed(t, seed))
   }
+  test.serial('the histories reach outages, and recover', t => checkVerdicts(t, SEEDS))
 }

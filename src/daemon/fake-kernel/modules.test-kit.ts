@@ -11,6 +11,7 @@ export type Modules = {
     DnsSockets: Pick<typeof DnsSockets, 'open'>
   }
   'daemon/network/dns/upstream.ts': typeof import('../network/dns/upstream.ts')
+  'daemon/network/host/kernel.ts': typeof import('../network/host/kernel.ts')
   'daemon/network/host/tap.ts': typeof import('../network/host/tap.ts')
   'daemon/runtime/tasks/host-programs.ts': typeof import('../runtime/tasks/host-programs.ts')
   'daemon/runtime/tasks/plan.ts': { TASKS_MAX: number }
