@@ -46,6 +46,10 @@ export class VolumeChecker implements Checker {
   readonly #copies = new Map<string, Start>()
   /** The copies that were lost with a disk, by host and volume, until a command gives them up. */
   readonly #lost = new Set<string>()
+  /** The copies that a slot has left, as a command had announced; by host and volume. */
+  readonly #givenUp = new Set<string>()
+  /** The tasks that have started on such a copy while no node was up that could have informed theirs. */
+  readonly #uninformed = new Map<FakeProcess, Host>()
   /** The lost volumes that `doctor` has reported. */
   readonly #diagnosed = new Set<string>()
   /** They are judged after the step, when its output is known. */
@@ -54,7 +58,12 @@ export class VolumeChecker implements Checker {
   #waiting: readonly string[] = []
   readonly #onStart = (task: FakeProcess): void => {
     const host = this.#cluster.hosts.find(one => one.owns(task))
-    if (host !== undefined) this.#starts.push(...runApplication(host, task))
+    if (host === undefined) return
+    this.#starts.push(...runApplication(host, task))
+    const isAlone = !host.isCurrent && this.#cluster.informed.length === 0
+    if (isAlone && volumesOf(task).some(volume => this.#givenUp.has(`${host.name} ${volume}`))) {
+      this.#uninformed.set(task, host)
+    }
   }
 
   constructor(cluster: Cluster) {
@@ -79,6 +88,7 @@ export class VolumeChecker implements Checker {
       violations.push(...this.#starts.splice(0).flatMap(start => this.#checkStart(start, note)))
       if (waiting.length > 0) await this.#cluster.observe()
       waiting = (await Promise.all(this.#slots().map(slot => this.#checkSlot(slot)))).flat()
+      waiting.push(...this.#checkUninformed())
       return waiting.every(one => this.#waiting.includes(one)) && this.#starts.length === 0
     })
     this.#waiting = waiting
@@ -169,6 +179,8 @@ export class VolumeChecker implements Checker {
     note(`a task starts on ${host.name} with ${state} of ${volume}`)
     this.#copies.set(`${host.name} ${volume}`, start)
     if (this.#isShared(volume)) return []
+    // guarantees.md: "A node that boots while it is cut off restarts its slot". The newest data stays where it is.
+    if (!isNewest && found.length > 0 && this.#uninformed.keys().some(({ pid }) => `${pid}` === entry)) return []
     const isExclusive = this.#slots().some(({ service, volumes }) =>
       volumes.includes(volume) && service.spec.task.onNodeLoss === 'wait'
     )
@@ -178,10 +190,19 @@ export class VolumeChecker implements Checker {
     // What a node writes before it learns that its slot has moved must not displace the slot's data.
     if (kind !== 'stale restart' || newest === undefined || isNewest
       || (isAllowed && this.#cluster.nodeOf(host) !== undefined)) {
+      if (isAllowed && newest !== undefined) this.#givenUp.add(`${newest.host.name} ${volume}`)
+      this.#givenUp.delete(`${host.name} ${volume}`)
       this.#newest.set(volume, { isGivenUp: false, mayGoBack: false, ...isNewest && newest, host, entry })
     }
     return isAllowed ? []
       : [`${kind}: a task started on ${host.name} without the data of ${volume} on ${newest.host.name}`]
+  }
+
+  /** Such a task stops once its node can learn that the slot has moved. */
+  #checkUninformed(): string[] {
+    if (this.#cluster.managers.length === 0) return []
+    return [...this.#uninformed].filter(([task, host]) => host.isUp && host.processes.includes(task))
+      .map(([task, { name }]) => `stale task stays: ${name} still writes to its old copy of ${volumesOf(task)}`)
   }
 
   #runsOnNewest(volume: string): boolean {
