@@ -16,6 +16,8 @@ const TICK_MS = 1000
 /** `reason` has the cause, a semicolon and the fix. */
 export type DiskProblem = Readonly<{ fault: DiskFault; reason: string }>
 
+type Operation = 'write' | 'sync'
+
 type Parts = Readonly<{
   directory: string
   clock: Clock
@@ -29,8 +31,8 @@ export class DiskWatch {
   readonly #parts: Parts
   readonly #running = new Set<{ readonly path: string; ticks: number }>()
   readonly #unwatch: () => void
-  /** Since the first of a series of failures. */
-  #failure: { reason: string; ticks: number } | null = null
+  /** Since the first of a series of failures, the oldest first. A write can succeed while every sync fails. */
+  readonly #failures = new Map<Operation, { reason: string; ticks: number }>()
   #problem: DiskProblem | null = null
   /** A probe counts only if no limit was reached while it ran. */
   #probe: { isValid: boolean } | null = null
@@ -55,12 +57,18 @@ export class DiskWatch {
   async follow(saving: Promise<void>): Promise<void> {
     try {
       await saving
-      this.#failure = null
+      this.note('sync', null)
     } catch (error) {
-      this.#failure = { reason: messageOf(error), ticks: this.#failure?.ticks ?? 0 }
-      this.#startTicks()
+      this.note('sync', error)
       throw error
     }
+  }
+
+  /** The outcome of an operation that is repeated until it succeeds. @param error null if it did */
+  note(operation: Operation, error: unknown): void {
+    if (error === null) return void this.#failures.delete(operation)
+    this.#failures.set(operation, { reason: messageOf(error), ticks: this.#failures.get(operation)?.ticks ?? 0 })
+    this.#startTicks()
   }
 
   close(): void {
@@ -75,14 +83,14 @@ export class DiskWatch {
 
   #tick(): void {
     for (const sync of this.#running) sync.ticks += 1
-    if (this.#failure !== null) this.#failure.ticks += 1
+    for (const failure of this.#failures.values()) failure.ticks += 1
     const found = this.#find()
     if (found !== null) {
       if (this.#probe !== null) this.#probe.isValid = false
       this.#set(found)
     } else if (this.#problem !== null) {
       if (this.#probe === null) void this.#tryDisk()
-    } else if (this.#running.size === 0 && this.#failure === null) {
+    } else if (this.#running.size === 0 && this.#failures.size === 0) {
       this.#cancelTicks!()
       this.#cancelTicks = null
     }
@@ -95,8 +103,8 @@ export class DiskWatch {
       return { fault: 'hung', reason: `a sync of ${oldest.path} has taken more than ${limitSeconds} s; check that `
         + 'storage, and the kernel log: dmesg' }
     }
-    const failure = this.#failure
-    return failure !== null && failure.ticks > limitSeconds ? { fault: 'failing', reason: failure.reason } : null
+    const [failure] = this.#failures.values()
+    return failure !== undefined && failure.ticks > limitSeconds ? { fault: 'failing', reason: failure.reason } : null
   }
 
   async #tryDisk(): Promise<void> {

@@ -15,6 +15,11 @@ import { WalSync } from './wal-sync.ts'
 export const ROOM_MIN_OCTETS = 262_144
 
 type Saved = Pick<Store, 'checkpoint' | 'epoch' | 'restored' | 'save' | 'syncFailure'>
+type Parts = Omit<SaverParts, 'write'> & Readonly<{
+  disk: Disk
+  /** After each attempt to write. `error` is null if it has succeeded. */
+  onWrite?: (error: unknown) => void
+}>
 type Removed = Persist['removed'][number]
 
 /** The changes of one transaction. */
@@ -62,12 +67,12 @@ export class StoreKeeper {
   #votes: unknown
   #isClosed = false
 
-  constructor(store: Saved, parts: Omit<SaverParts, 'write'> & Readonly<{ disk: Disk }>) {
+  constructor(store: Saved, parts: Parts) {
     this.epoch = store.epoch
     this.restored = store.restored
     this.#path = parts.path
     this.#disk = parts.disk
-    this.#saver = new Saver({ ...parts, write: () => this.#write(store) })
+    this.#saver = new Saver({ ...parts, write: () => this.#write(store, parts.onWrite) })
     this.#log = new WalSync({ ...parts, checkpoint: () => store.checkpoint(), schedule: job => parts.disk.run(job),
       onChange: () => this.#saver.saveNow() }, store.syncFailure)
   }
@@ -168,20 +173,22 @@ export class StoreKeeper {
     this.#saver.saveSurely()
   }
 
-  #write(store: Saved): void {
+  #write(store: Saved, onWrite: Parts['onWrite']): void {
     const { change, votes } = this.#unwritten
     try {
       this.#log.check()
-      if (change === null) return
+      if (change === null) return onWrite?.(null)
       if (this.#disk.keysFailure !== null) throw this.#disk.keysFailure
       store.save(change, this.#votes ?? votes)
     } catch (error) {
       this.#refusal = error
+      onWrite?.(error)
       throw error
     }
     this.#votes = undefined
     this.#unwritten = new Batch()
     this.#log.noteWrite()
+    onWrite?.(null)
   }
 }
 

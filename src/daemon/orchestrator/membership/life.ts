@@ -107,7 +107,8 @@ export class ClusterLife implements ClusterLink {
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
     this.#store = store ?? openStore(path, clock.wallMs())
-    this.#keeper = new StoreKeeper(this.#store, { path, disk, unsaved, clock, log })
+    this.#keeper = new StoreKeeper(this.#store, { path, disk, unsaved, clock, log,
+      onWrite: error => this.#diskWatch.note('write', error) })
     const { epoch, restored } = this.#keeper
     this.#diskWatch = new DiskWatch({ directory: config.paths.state, clock,
       limitSeconds: DISK_LIMIT_SECONDS * config.timers.failureDetectionMultiplier,
