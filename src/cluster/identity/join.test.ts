@@ -328,7 +328,7 @@ const strangers: [name: string, server: () => Server, reason: string, message: R
   ['resets', () => tcp(socket => socket.once('data', () => socket.resetAndDestroy())),
     'not-a-tapmesh', /connection closed by peer/],
   ['says nothing', () => tcp(() => {}), 'no-answer',
-    /^connection to 127.0.0.1:\d+ timed out after 0.3 s; check the address, and that no firewall drops/],
+    /^connection to 127.0.0.1:\d+ timed out after 0.3 s, although it was accepted; check the daemon /],
   ['speaks TLS for something else', () => tls(['h2'], '', manager), 'not-a-tapmesh', /did not respond as/],
   ['hangs up after the handshake', () => tls([RPC_ALPN], '', manager), 'no-answer',
     /^node-1 \(127.0.0.1:\d+\) closed the connection without a response/],

@@ -1,5 +1,6 @@
 // What can go wrong with a call, in words: with which address, why, and what to do.
 import { isIPv6 } from 'node:net'
+import type { Facts } from '../../base/errors.ts'
 import { formatMeshAddress, type Target } from '../mesh/address.ts'
 import { RpcError, type RpcFault, type Refusal } from './error.ts'
 
@@ -27,13 +28,20 @@ export class DialFaults {
     this.#first ??= error
   }
 
-  of(reason: Refusal | RpcFault, text: string): RpcError {
-    return new RpcError(reason, text, { target: this.#at })
+  of(reason: Refusal | RpcFault, text: string, facts: Facts = {}): RpcError {
+    return new RpcError(reason, text, { target: this.#at, ...facts })
   }
 
   late(): RpcError {
     return this.of('no-answer', `connection to ${this.#at} timed out after ${this.#timeoutMs / 1000} s; `
-      + 'check the address, and that no firewall drops TCP traffic to that port')
+      + 'check the address, and that no firewall drops TCP traffic to that port', { hasTimedOut: true })
+  }
+
+  /** The host has accepted the connection, so no firewall is in the way. */
+  stalled(): RpcError {
+    return this.of('no-answer', `connection to ${this.#at} timed out after ${this.#timeoutMs / 1000} s, although it `
+      + 'was accepted; check the daemon and the load of that host, and the MTU of the path',
+    { hasTimedOut: true, isAccepted: true })
   }
 
   cancelled(): RpcError {
@@ -49,7 +57,7 @@ export class DialFaults {
   silent(member: string): RpcError {
     if (this.#first instanceof RpcError) return this.#first
     return this.of('no-answer',
-      `${member} closed the connection without a response; check that node's log`)
+      `${member} closed the connection without a response; check that node's log`, { isAccepted: true })
   }
 
   unclear(member: string): RpcError {
@@ -64,7 +72,8 @@ export class DialFaults {
     const { address = this.#host, code = 'unknown' } = attempts.find(one => one.code === 'ECONNREFUSED') ?? attempts[0]!
     if (code === 'ECONNREFUSED') {
       return this.of('unreachable', `connection to ${this.#at} refused: no cluster node is listening there, or a `
-        + `firewall rejects the connection; check the address and port${isIPv6(address) ? IPV4_ONLY_HINT : ''}`)
+        + `firewall rejects the connection; check the address and port${isIPv6(address) ? IPV4_ONLY_HINT : ''}`,
+      { isRefused: true })
     }
     if (code === 'ETIMEDOUT') return this.late()
     if (NO_WAY.includes(code)) {

@@ -81,7 +81,7 @@ export async function dial<T>(
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   })
-  const timer = setTimeout(() => socket.destroy(faults.late()), timeoutMs)
+  const timer = setTimeout(() => socket.destroy(socket.connecting ? faults.late() : faults.stalled()), timeoutMs)
   const cancel = () => socket.destroy(faults.cancelled())
   signal?.addEventListener('abort', cancel)
   socket.on('error', error => faults.note(error))

@@ -37,9 +37,10 @@ export const DOCTOR_CHECKS = [
     description: 'Reports each node that counts as down because a sync in its state directory hangs, or because it '
       + 'keeps failing to save the cluster state.' },
   { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
-    description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon, '
-      + 'outdated keys, an expired certificate, a wrong clock and a blocked gossip port; reports that this node '
-      + 'lacks the majority of nodes that services need.' },
+    description: 'Connects to each down or suspect node to distinguish an unreachable host, a daemon that has '
+      + 'exited, is stopped or is starved, outdated keys, an expired certificate, a wrong clock and a blocked gossip '
+      + 'port; reports ready nodes that do not respond, and that this node lacks the majority of nodes that services '
+      + 'need.' },
   { id: 'majority', severity: 'error', scope: 'cluster', title: 'a majority of the managers is reachable',
     description: 'Reports that this manager cannot change the cluster, and which managers it lacks; warns if three or '
       + 'more managers should vote on changes but do not, and if the disk or the agreement is slow, by limits that '

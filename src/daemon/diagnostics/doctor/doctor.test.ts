@@ -1,9 +1,8 @@
 // Doctor checks run concurrently, and none keeps the others from being reported.
 import test from 'ava'
 import { pino } from 'pino'
-import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Check, CheckResult, DoctorParts } from './check.ts'
-import { examineOther, runChecks } from './doctor.ts'
+import { runChecks } from './doctor.ts'
 
 const parts = { config: { node: { name: 'node1' } }, log: pino({ enabled: false }) } as unknown as DoctorParts
 
@@ -26,16 +25,4 @@ test('a check that hangs, fails or does not apply is reported as not tested, wit
     ['d', [], ['it is alone']], ['e', [], []],
   ])
   t.true(isTold)
-})
-
-test('a node that has reported lag and does not respond is called overloaded, instead of blaming a firewall', async t => {
-  const faultOf = async (laggingPeers: string[], reason: RpcError['reason']): Promise<string> => {
-    const link = { laggingPeers, rpc: { node: () => Promise.reject(new RpcError(reason, 'check the firewall')) } }
-    const node = { id: 'id3', name: 'node3' }
-    return JSON.stringify(await examineOther({ state: { link } } as never, node as never, new AbortController().signal))
-  }
-  t.regex(await faultOf(['node3'], 'no-answer'), /overloaded/)
-  t.notRegex(await faultOf(['node3'], 'no-answer'), /firewall/)
-  t.regex(await faultOf(['node2'], 'no-answer'), /firewall/)
-  t.regex(await faultOf(['node3'], 'unreachable'), /firewall/)
 })

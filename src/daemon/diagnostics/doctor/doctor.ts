@@ -2,13 +2,14 @@
 import { messageOf, TapmeshError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { absenceText } from '../../../base/requirements.ts'
-import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { NodeView } from '../../orchestrator/membership/views.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import { untestable } from './addons.ts'
-import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, MORE_CPU, SUBJECTS } from './check.ts'
+import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, findingsOf, SUBJECTS } from './check.ts'
 import { type Examined, merge, type NodeNotes, readExamined, readNotes } from './merge.ts'
+import { watchOwnLag } from './responsiveness.ts'
+import { unansweredProblem } from './unanswered.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
 import { partitionAdvice } from '../../orchestrator/membership/partition-advice.ts'
 
@@ -67,15 +68,19 @@ function notesOf({ cluster, plane, state }: Parts): string[] {
   return ['only this worker node was checked; run `tapmesh doctor` on a manager to check all nodes']
 }
 
-export async function examineOther({ state }: Parts, { id, name }: NodeView, signal: AbortSignal,
-): Promise<Examined> {
+export async function examineOther(parts: Parts, node: NodeView, signal: AbortSignal): Promise<Examined> {
+  const isSelfLate = watchOwnLag(parts)
+  let hasGreeted = false
   try {
-    const body = await state.link!.rpc.node(id, line => line.observe(SUBJECTS.findings, {}), { signal })
-    return { node: name, checks: readExamined(body), ...readNotes(body) }
+    const body = await parts.state.link!.rpc.node(node.id, line => {
+      hasGreeted = true
+      return line.observe(SUBJECTS.findings, {})
+    }, { signal })
+    return { node: node.name, checks: readExamined(body), ...readNotes(body) }
   } catch (error) {
-    const isOverloaded = error instanceof RpcError && error.reason === 'no-answer'
-      && state.link?.laggingPeers.includes(name) === true
-    return { node: name, fault: isOverloaded ? `its daemon is overloaded, and did not respond; ${MORE_CPU}` : messageOf(error) }
+    const problem = await unansweredProblem(parts, node, { error, hasGreeted, isSelfLate: isSelfLate() }, signal)
+    return problem === null ? { node: node.name, fault: messageOf(error) }
+      : { node: node.name, fault: 'it did not respond', finding: findingsOf('nodes', parts, [problem])[0]! }
   }
 }
 

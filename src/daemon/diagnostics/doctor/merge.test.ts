@@ -1,5 +1,6 @@
 // The findings of several nodes are merged into one diagnosis.
 import test from 'ava'
+import { MORE_CPU } from './check.ts'
 import { merge, readExamined, readNotes } from './merge.ts'
 
 test('checks are merged across nodes, equal findings appear once, and missing nodes are named', t => {
@@ -14,6 +15,26 @@ test('checks are merged across nodes, equal findings appear once, and missing no
   t.deepEqual(found.nodes, ['node1', 'node2'])
   t.deepEqual(found.notes, ['a note', 'node3 was not checked: it runs an older release'])
   t.deepEqual(found.checks.map(({ findings, name }) => [name, findings.length]), [['gossip', 1], ['clocks', 0], ['newer', 1]])
+})
+
+const checkWith = (name: string, ...found: [node: string, mend: string][]) => ({ name, about: name, notTested: [],
+  findings: found.map(([node, mend]) => ({ check: name, node, text: '', mend, severity: 'error' } as const)) })
+const nodesIn = (all: Parameters<typeof merge>[0], check: string): string[] =>
+  merge(all, []).checks.find(({ name }) => name === check)!.findings.map(({ node }) => node)
+
+test('a node that has not responded is a finding, unless it has one already', t => {
+  const silent = (node: string) => ({ node, fault: 'silent', finding: checkWith('nodes', [node, 'a']).findings[0]! })
+  t.deepEqual(nodesIn([{ node: 'a', checks: [checkWith('nodes', ['b', 'start it'])] }, silent('b'), silent('c')], 'nodes'),
+    ['b', 'c'])
+})
+
+test('a tunnel to an overloaded node does not count as blocked', t => {
+  const tunnels = checkWith('tunnels', ['a → b', 'allow UDP port 4789'], ['b → a', 'allow UDP port 4789'],
+    ['c → b', 'exempt it from NAT'])
+  for (const cause of [checkWith('tables', ['b', MORE_CPU]), checkWith('buffers', ['b', 'reduce the load'])]) {
+    t.deepEqual(nodesIn([{ node: 'a', checks: [tunnels, cause] }], 'tunnels'), ['b → a', 'c → b'])
+  }
+  t.is(nodesIn([{ node: 'a', checks: [tunnels, checkWith('nodes', ['b', 'start it'])] }], 'tunnels').length, 3)
 })
 
 test('nodes that cannot test the same thing share a note, and an older release reports nothing', t => {

@@ -43,6 +43,8 @@ export const arrival: Check = {
     const arrived: ReadonlySet<string> = await sourcesSeen(parts, closed.map(({ from }) => from.address), signal)
     const filters = [...await nftFilters().catch(() => []), ...await legacyFilters()]
     const stillClosed = await remainingFaults(closed, closedNow, arrived, parts.clock)
+    // Then the socket has dropped the probes, which the check of the buffers reports.
+    const isOverflowing = (parts.history.growth()?.drops('underlay_receive_full') ?? 0) > 0
     const found = await Promise.all(stillClosed.map(async ({ from }) => {
       const what = `traffic from ${from.name} to UDP port ${port}`
       if (!arrived.has(from.address)) {
@@ -57,7 +59,7 @@ export const arrival: Check = {
       const allowance = fromNodes(device, 'udp', port, tunnelPeers(state, plane.underlay.address, family).flat())
       const drop = await whatDrops(filters, packet, allowance)
         ?? await whatDrops(filters, { ...packet, state: 'untracked' }, allowance)
-      if (drop === null && outgoing.length > 0) return []
+      if (drop === null && (outgoing.length > 0 || isOverflowing)) return []
       return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
         mend: drop?.help.join('\n')
           ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow it from ${from.name}` }

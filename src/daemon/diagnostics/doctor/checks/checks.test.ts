@@ -72,7 +72,7 @@ test('down nodes, port holders, missing rules and leftovers', t => {
   const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
   t.regex(downWords('daemon', place, '').mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
   t.regex(downWords('refused', place, '').mend, /^systemctl start tapmesh/)
-  t.regex(downWords('silent', place, 'tapmesh node rm node3').mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
+  t.regex(downWords('silent', place, 'tapmesh node rm node3').mend, /^if the host and its daemon are running, allow TCP and UDP port 7946 [^]*node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
   const failed = (feature, family) => ({ feature, family, error: new Error('nft is not installed') })
   t.deepEqual(failureProblems([failed('egress', 4), failed('published ports', 4), failed('published ports', 4)])

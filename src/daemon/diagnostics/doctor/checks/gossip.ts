@@ -3,6 +3,7 @@ import { until } from '../../../../base/until.ts'
 import { hostOf } from '../../../../cluster/mesh/address.ts'
 import type { PeerView } from '../../../orchestrator/membership/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
+import { type Responsiveness, responsivenessOf, watchOwnLag } from '../responsiveness.ts'
 
 const NAME = 'gossip'
 /** A busy machine can be silent for a moment. */
@@ -15,17 +16,24 @@ export const gossip: Check = {
     const { cluster, config, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
     const doubted = doubtsOf(cluster.peers())
-    await until(parts.clock, () => {
+    const isSelfLate = watchOwnLag(parts)
+    const calls = Promise.all(cluster.peers().flatMap(({ id, name }) =>
+      id === null || (doubted.get(name) ?? 'translated') === 'translated' ? []
+        : responsivenessOf(parts, id, signal, () => doubted.has(name)).then(found => [name, found] as const)
+    ))
+    const watch = until(parts.clock, () => {
       const now = doubtsOf(cluster.peers())
       for (const [name, reason] of doubted) if (now.get(name) !== reason) doubted.delete(name)
       return doubted.size === 0
     }, { pollMs: LOOK_MS, timeoutMs: LASTING_MS, signal })
+    const responses = new Map((await Promise.all([calls, watch]))[0])
     signal.throwIfAborted()
     for (const { name, status } of cluster.nodes()) if (status === 'Restarting') doubted.delete(name)
     const self = config.node.name
     const peers = new Map(cluster.peers().map(peer => [peer.name, peer]))
     return findingsOf(NAME, parts, [...doubted].flatMap(([peer, reason]) => {
       if (reason === 'translated') return sourceProblem(peers.get(peer), self) ?? []
+      if (isSelfLate() || !isLostOnPath(reason, responses.get(peer))) return []
       const [from, to] = reason === 'silent' ? [peer, self] : [self, peer]
       const port = config.mesh.port
       // Both ends produce the same finding, so that it is reported once.
@@ -33,6 +41,11 @@ export const gossip: Check = {
         mend: `allow UDP port ${port} from ${from} on ${to}` }
     }))
   },
+}
+
+/** The check of the nodes reports a daemon that is stalled or has exited. One that complains has not exited. */
+export function isLostOnPath(reason: string, response: Responsiveness | undefined): boolean {
+  return response === 'prompt' || response === 'unreachable' || (response === 'refused' && reason === 'deaf')
 }
 
 function doubtsOf(peers: readonly PeerView[]): Map<string, string> {

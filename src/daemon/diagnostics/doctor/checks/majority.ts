@@ -27,7 +27,7 @@ export const majority: Check = {
 async function refusal(link: ClusterLink, { clock }: DoctorParts): Promise<Problem[]> {
   // The check of the tables reports a node that waits for them.
   if (!hasVoters(link) && !link.replica.may('change alone')) return []
-  let reason: string | null = 'the other managers do not reply; check TCP on the gossip port between the managers'
+  let reason: string | null = 'the other managers do not reply in time; check their daemons, disks, load and network'
   const probe = link.change(() => ({ writes: [] })).then(() => null, (error: unknown) => {
     return error instanceof NoMajorityError ? error.message.replace(/^.*?: /, '') : null
   }).then(found => reason = found)

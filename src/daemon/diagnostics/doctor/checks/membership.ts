@@ -27,9 +27,12 @@ export async function duplicateProblems({ cluster: { reconnection } }: DoctorPar
   }]
 }
 
-/** Null if the two nodes accept each other and have the same keys, or if the other node cannot compare them. */
+/**
+ * Null if the two nodes accept each other and have the same keys, or if the other node cannot compare them; "stalled" if
+ * it does not respond.
+ */
 export async function exclusionProblem({ clock, cluster: { reconnection }, config }: DoctorParts,
-  { id, name, removal, target }: DownNode, signal: AbortSignal): Promise<Exclusion | null> {
+  { id, name, removal, target }: DownNode, signal: AbortSignal): Promise<Exclusion | 'stalled' | null> {
   const self = config.node.name
   const stranger = (owner: string): Exclusion => ({
     isStranger: true,
@@ -66,6 +69,7 @@ export async function exclusionProblem({ clock, cluster: { reconnection }, confi
         return { text: `the daemon is running, but ${error.message.split('; ')[0]}`,
           mend: error.message.replace(/^.*?; /, '') }
       default:
+        if (error.facts['hasTimedOut'] === true && error.facts['isAccepted'] === true) return 'stalled'
         return { text: `the node is down: TCP port ${target.port} accepts connections, but no daemon responds`,
           mend: `systemctl status tapmesh   # on ${name}; also check its load, and the MTU of the path` }
     }

@@ -6,7 +6,10 @@ import { needsMajority, shortList } from '../../../../cluster/services/placement
 import { nodeArgument, removalWarning } from '../../../../cluster/services/placement/node-removal.ts'
 import { meshAddressFor } from '../../../store/records/addresses.ts'
 import { lacksMajority } from '../../../store/records/majority.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Problem } from '../check.ts'
+import { type Check, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, NAME_IN_USE,
+  type Problem } from '../check.ts'
+import { responsivenessOf, stalledProblem, watchOwnLag } from '../responsiveness.ts'
+import { notRunningProblem } from '../unanswered.ts'
 import { exclusionProblem } from './membership.ts'
 
 const NAME = 'nodes'
@@ -25,7 +28,8 @@ export const nodes: Check = {
     const { records } = parts.state.link
     if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
     // Include nodes that have just fallen silent, and have not been declared dead yet.
-    const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
+    const silent = silentPeers(cluster)
+    const isSelfLate = watchOwnLag(parts)
     const all = cluster.nodes()
     const asked = all.filter(({ id, status }) => status !== 'Ready' || silent.has(id))
     const own = all.find(node => node.self)
@@ -48,13 +52,23 @@ export const nodes: Check = {
       }
       const mesh = local.get(id) ?? formatMeshAddress(meshAddressFor(records.nodes.get(id)!, familyOf(main)))
       const self = familyOf(hostOf(mesh)) === 6 ? own?.address6 ?? main : main
-      const answer = await call(mesh, signal)
+      let answer = await call(mesh, signal)
       const removal = `${warning}if it is gone permanently, run: ${command}`
       const excluded = answer === 'daemon' && status === 'Down'
         ? await exclusionProblem(parts, { id, name, removal, target: parseHostPort(mesh, MESH_PORT) }, signal) : null
-      if (answer === 'daemon' && excluded?.isStranger !== true) running.add(id)
+      if (answer === 'daemon' && (excluded === 'stalled' || excluded?.isStranger !== true)) running.add(id)
       isManagerUp ||= running.has(id) && role === 'manager'
-      if (answer === 'daemon' && status === 'Ready') return []
+      if (excluded === 'stalled') return [stalledProblem(parts, { id, name }, isSelfLate())]
+      if (answer === 'daemon' && excluded === null) {
+        // Gossip counts as blocked only if the daemon keeps responding while the node stays down.
+        const isDown = (): boolean => cluster.nodes().some(node => node.id === id && node.status === 'Down')
+        const response = await responsivenessOf(parts, id, signal, () => isDown() || silentPeers(cluster).has(id))
+        if (response === 'stalled' || (isDown() && isSelfLate())) {
+          return [stalledProblem(parts, { id, name }, isSelfLate())]
+        }
+        if (!isDown()) return []
+        if (response !== 'prompt') answer = response === 'refused' ? 'refused' : 'silent'
+      }
       const { mend, text } = excluded ?? downWords(answer, { address: hostOf(mesh), mesh, name, self }, removal)
       return [{ node: name, text, mend }]
     }))
@@ -68,6 +82,10 @@ export const nodes: Check = {
     return findingsOf(NAME, parts, [...found.flat(), ...minority].map(problem =>
       problem.mend.includes('tapmesh node rm') ? { ...problem, mend: problem.mend + note } : problem))
   },
+}
+
+function silentPeers(cluster: DoctorParts['cluster']): ReadonlySet<string | null> {
+  return new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
 }
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
@@ -93,10 +111,9 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place, 
   switch (answer) {
     case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
       + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
-    case 'refused': return { text: `the daemon is not running, but host ${address} is reachable`,
-      mend: `systemctl start tapmesh   # on ${name}` }
+    case 'refused': return notRunningProblem(name, address)
     default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
-      mend: `if the host is running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
+      mend: `if the host and its daemon are running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
         + 'if its address has changed, run: tapmesh join NEW_ADDRESS\n'
         + `otherwise start it; ${removal}` }
   }

@@ -4,18 +4,25 @@ import { meshAddressOf } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tunnels'
+/** Probes that were lost during a pause of either daemon have been repeated by then. */
+const STEADY_MS = 10_000
 
 export const tunnels: Check = {
   ...described(NAME),
   run: async parts => {
-    const { cluster, state } = parts
+    const { clock, cluster, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
-    const { nodes } = state.link.records
+    const { link } = state
+    const { nodes } = link.records
     const hasSeparateDataPath = ({ address, name }: TunnelEnd): boolean => [...nodes.values()]
       .some(row => row.name === name && row.address === address && meshAddressOf(row).host !== address)
     await cluster.lookAtTunnels()
+    const paused = new Set([...nodes].flatMap(([id, { name }]) =>
+      (link.contact(id)?.steadySinceMs ?? -Infinity) > clock.nowMs() - STEADY_MS ? name : []))
+    const faults = cluster.tunnelFaults()
+      .filter(({ from, source, to }) => source !== null || !(paused.has(from.name) || paused.has(to.name)))
     // Both ends produce the same finding, so that it is reported once.
-    return findingsOf(NAME, parts, cluster.tunnelFaults().map(({ from, source, to }) => ({
+    return findingsOf(NAME, parts, faults.map(({ from, source, to }) => ({
       node: `${from.name} → ${to.name}`,
       ...source === null ? {
         text: `UDP port ${to.port} is blocked (gossip port ${to.meshPort} is open): tasks cannot communicate`,
