@@ -73,7 +73,7 @@ import { makeVolumeControl } from './runtime/volumes/control.ts'
 type Shared = Needs<'config' | 'log' | 'clock' | 'loops' | 'handlers' | 'state' | 'plane' | 'host' | 'changes' | 'modules'>
 
 type Parts = Shared & Readonly<{
-  ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
+  ingress: Pick<Ingress, 'failure' | 'ipv6Problem' | 'ports' | 'published'>
   reconciler: HostReconciler
   history: History
   cgroups: Pick<TaskCgroups, 'threadsOf'>

@@ -47,6 +47,8 @@ test('a node that gets no ingress address reports that until the network is enla
   t.regex(String(await findings(worker, 'status')), fault)
   t.deepEqual(await findings(manager, 'subnets'), ['node1: network ingress (10.11.0.0/29) is full: 5 of 5 addresses '
     + 'are in use, by nodes and by services with published ports and their tasks'])
+  t.regex(String(await findings(manager, 'addresses')),
+    /^node1: node node2 has no address on network ingress, so published ports are not served: no available addresses /)
 
   const { vips } = await client.service('web')
   await client.createNetwork({ ...INGRESS, replace: true, subnet: '10.11.0.0/24' })

@@ -20,6 +20,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   rules: '主机缺少 tapmesh 的规则或路由',
   ports: '发布端口被占用或不可用',
   subnets: '网络地址即将耗尽，或与主机的路由或地址重叠',
+  addresses: '有节点、服务或任务在等待分配地址',
   'host-access': '主机无法访问 CNI 网络或已暴露的网络',
   'floating-addresses': '浮动地址没有可提供服务的持有节点、无法迁移或与其他主机冲突',
   sources: '任务使用了未经允许的源地址',

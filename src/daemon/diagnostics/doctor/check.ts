@@ -24,7 +24,7 @@ export type DoctorParts = Shared & Readonly<{
   services: Services
   cgroups: Pick<TaskCgroups, 'threadsOf'>
   floating: Pick<FloatingAddresses, 'problems'>
-  ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
+  ingress: Pick<Ingress, 'failure' | 'ipv6Problem' | 'ports' | 'published'>
   reconciler: Pick<HostReconciler, 'failures'>
   /** Recent counter increases, and how long conditions have lasted. */
   history: History

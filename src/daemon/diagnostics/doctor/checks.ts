@@ -1,5 +1,6 @@
 // The checks that the daemon runs, in the order of definitions.ts.
 import type { Check } from './check.ts'
+import { addresses } from './checks/addresses.ts'
 import { arrival } from './checks/arrival.ts'
 import { background } from './checks/background.ts'
 import { buffers } from './checks/buffers.ts'
@@ -40,7 +41,7 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   requirements, status, disks, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
-  firewall, forwarding, returnWay, rules, ports, floating, subnets, hostAccess, sources, dockerSocket,
+  firewall, forwarding, returnWay, rules, ports, floating, subnets, addresses, hostAccess, sources, dockerSocket,
   clocks, tables, generation, background, buffers, flows, hostLimits,
   services, tasks, volumes, changes, names, config, certificate, versions, leftovers,
 ]

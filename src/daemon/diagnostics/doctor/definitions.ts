@@ -75,9 +75,9 @@ export const DOCTOR_CHECKS = [
   { id: 'rules', severity: 'error', scope: 'node', title: "the host has tapmesh's rules and routes",
     description: 'Reports what the daemon has failed to set up for published ports, policies, routed pods and the '
       + 'protection of the cluster ports.' },
-  { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
-    description: 'Reports host processes bound to a published port, which this node then cannot serve, and ports '
-      + 'that concurrent changes gave to two services.' },
+  { id: 'ports', severity: 'error', scope: 'node', title: 'the node serves all published ports',
+    description: 'Compares the ports that services publish with those that the node serves, and names the cause, such as '
+      + 'a host process that is bound to one, or concurrent changes that gave it to two services.' },
   { id: 'floating-addresses', severity: 'error', scope: 'cluster', title: 'each floating address has one holder that can serve it',
     isAboutServices: true,
     description: 'Reports a floating address that no node holds, with the reason, one that another host uses too, '
@@ -86,6 +86,10 @@ export const DOCTOR_CHECKS = [
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'networks have free addresses, and overlap no host route',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks, and networks in which '
       + '80% of the addresses are in use.' },
+  { id: 'addresses', severity: 'error', scope: 'cluster', title: 'no node, service or task is waiting for an address',
+    isAboutServices: true,
+    description: 'Reports the nodes, services and tasks that get no address in a network of the cluster, with the '
+      + 'reason, or with the manager that should allocate it.' },
   { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',
     description: 'Reports a network with CNI containers that is not exposed, and one that could not be exposed.' },
   { id: 'sources', severity: 'warning', scope: 'node', title: 'tasks use only permitted source addresses',

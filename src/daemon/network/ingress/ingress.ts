@@ -61,6 +61,7 @@ export class Ingress implements HostFeature {
   #applied = ''
   #published: readonly Steered[] = []
   #ipv6Obstacle: string | null = null
+  #failure: string | null = null
   /** The floating addresses for which the rules are written. */
   #floating: readonly string[] = []
   readonly #closed = new Set<string>()
@@ -84,6 +85,11 @@ export class Ingress implements HostFeature {
   /** Ports that are led to tasks now. */
   get published(): readonly Steered[] {
     return this.#published
+  }
+
+  /** Why the last attempt to set up the ports failed. */
+  get failure(): string | null {
+    return this.#failure
   }
 
   /** Why ports are not reachable over IPv6 on this node. A host without IPv6 counts only if a port is IPv6-only. */
@@ -181,6 +187,7 @@ export class Ingress implements HostFeature {
     if (wanted !== null) await this.#serve(wanted)
     else if (!this.#isResuming) await this.#clear()
     this.#applied = text
+    this.#failure = null
     this.follow() // a change back to the former rows meanwhile has looked like no change
   }
 
@@ -264,6 +271,7 @@ export class Ingress implements HostFeature {
   #failed(error: unknown): void {
     if (this.#phase === 'stopped') return
     this.#applied = ''
+    this.#failure = messageOf(error)
     this.#parts.log.error({ err: error }, 'failed to set up published ports; retrying')
     this.#parts.reconciler.retryLater()
   }

@@ -647,7 +647,7 @@ export function networkLacks({ config, state: { link } }: Pick<Parts, 'config' |
 }
 
 /** "web", "web.3", "a task of node2", "node2" */
-function holderName({ nodes, services }: ClusterRecords, holder: Holder): string {
+export function holderName({ nodes, services }: ClusterRecords, holder: Holder): string {
   const nodeName = (id: string): string => nodes.get(id)?.name ?? id
   const serviceName = (id: string): string => services.get(id)?.spec.name ?? id
   switch (holder.kind) {

@@ -40,7 +40,7 @@ function lackOfAddresses(parts: DoctorParts, network: NetworkView): Problem[] {
     text: network.ingress ? `${text}, by nodes and by services with published ports and their tasks` : text }]
 }
 
-function enlargement({ ingress, name }: NetworkView): string {
+export function enlargement({ ingress, name }: Pick<NetworkView, 'ingress' | 'name'>): string {
   if (ingress) return `${REPLACE_INGRESS}   # on a manager, with a larger subnet`
   if (name === GATEWAY_NETWORK) return `for a larger subnet, ${settingText('egress.subnet')}`
   return `tapmesh network create --subnet CIDR NAME   # with a larger subnet; then move the users of ${name} to it`
