@@ -33,7 +33,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   flows: '流表已满或即将写满',
   'host-limits': '主机的资源用量接近上限',
   services: '服务的任务未按预期运行',
-  tasks: '有运行中的任务失去了进程或网络',
+  tasks: '有运行中的任务失去了进程或网络，或未监听发布的端口',
   volumes: '有节点保留着卷的旧副本',
   changes: '有更改被并发更改覆盖',
   names: '上游 DNS 服务器无响应',

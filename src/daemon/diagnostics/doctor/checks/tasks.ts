@@ -1,22 +1,31 @@
-// Tasks of this node that count as running, but have no process or no network.
+// Tasks of this node that count as running, but have no process, no network or no listener.
 import { plural } from '../../../../base/text.ts'
 import { until } from '../../../../base/until.ts'
+import { shortList } from '../../../../cluster/services/placement/minority.ts'
 import { isProcess } from '../../../../kernel/process/processes.ts'
+import { openPorts } from '../../../../kernel/socket/port-holders.ts'
 import { namedByGuest } from '../../../store/network-owner.ts'
 import { tasksOf } from '../../../store/records/facts.ts'
-import { phaseOf } from '../../../store/task-phase.ts'
+import type { TaskRecord } from '../../../store/state.ts'
+import { isAttached, phaseOf } from '../../../store/task-phase.ts'
 import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'tasks'
 /** The row of a task follows the exit of its process. */
 const RECHECK = { pollMs: 200, timeoutMs: 5000 }
 const NAMES_MAX = 3
+/** A task without a health check has been waited for already when it counts as running. */
+const LISTEN_MS = 15_000
+/** Listing the sockets of a task takes milliseconds, so one task of each service is examined, of at most this many. */
+const SERVICES_MAX = 32
 
 type Parts = Pick<DoctorParts, 'clock' | 'state'>
 
 export const tasks: Check = {
   ...described(NAME),
-  run: async (parts, signal) => findingsOf(NAME, parts, [...await deadTasks(parts, signal), ...strandedGuests(parts)]),
+  run: async (parts, signal) =>
+    findingsOf(NAME, parts,
+      [...await deadTasks(parts, signal), ...brokenTasks(parts), ...strandedGuests(parts), ...deafTasks(parts)]),
 }
 
 async function deadTasks(parts: Parts, signal: AbortSignal): Promise<Problem[]> {
@@ -44,6 +53,46 @@ function withoutProcess({ state: { link, tasks: records } }: Parts): string[] {
     const record = records.get(container ?? '')
     if (state !== 'running' || desired !== 'running' || record === undefined) return []
     return record.pid !== null && isProcess(record.pid, record.pidStart ?? '') ? [] : record.name
+  })
+}
+
+/** Tasks that the daemon fails to repair, or to restart by their policy. */
+function brokenTasks({ state }: Parts): Problem[] {
+  const broken = state.tasks.list()
+    .filter(task => task.error !== null && (isAttached(task) || phaseOf(task) === 'restarting'))
+  const causeOf = (task: TaskRecord): string =>
+    `${isAttached(task) ? 'cannot be repaired' : 'is down until its next restart'}: ${task.error}`
+  return [...Map.groupBy(broken, causeOf)].map(([cause, same]) => ({
+    text: `task ${same[0]!.name}${same.length > 1 ? `, like ${same.length - 1} more,` : ''} ${cause}`,
+    mend: 'fix the cause, or replace the task; the daemon keeps retrying',
+  }))
+}
+
+/** Service tasks that get the connections to published TCP ports, and refuse them all. */
+function deafTasks({ clock, state: { link, tasks: records } }: Parts): Problem[] {
+  if (link === null) return []
+  const candidates = [...tasksOf(link.records, link.nodeId).values()].flatMap(row => {
+    const [record, spec] = [records.get(row.container ?? ''), link.records.facts.services.get(row.service)?.spec]
+    if (row.state !== 'running' || row.desired !== 'running' || clock.wallMs() - row.stateAt < LISTEN_MS) return []
+    if (record === undefined || spec === undefined || !spec.ports.some(({ protocol }) => protocol === 'tcp')) return []
+    // An update may have changed the ports, and a task that configures its network may forward them.
+    const isCurrent = row.generation === link.records.facts.services.get(row.service)!.generation
+    const mayForward = record.capAdd?.some(name => name === 'ALL' || name === 'CAP_NET_ADMIN') === true
+    return isCurrent && !mayForward && record.hostNetwork !== true ? [{ record, spec }] : []
+  })
+  return [...Map.groupBy(candidates, ({ spec }) => spec).values()].slice(0, SERVICES_MAX).flatMap(([first]) => {
+    const { record: { name, pid, pidStart }, spec } = first!
+    const targets = [...new Set(spec.ports.map(({ protocol, target }) => `${target}/${protocol}`))]
+    if (pid === null) return []
+    const open = openPorts(pid, targets)
+    if (targets.some(port => open.has(port)) || !isProcess(pid, pidStart ?? '')) return []
+    return {
+      severity: 'warning',
+      text: `task ${name} does not listen on ${shortList(targets)}, so the published ports of service ${spec.name} `
+        + `refuse connections${open.size === 0 ? '' : `; it listens on ${shortList([...open])}`}`,
+      mend:
+        'make the program listen on that port of all addresses, not only of 127.0.0.1, or publish another target port',
+    }
   })
 }
 
