@@ -97,6 +97,8 @@ const serviceRows: [what: string, service: ServiceView, tasks: ServiceTaskView[]
   ['all fail alike', service(), [task('1', {}), task('1', { desired: 'shutdown', state: 'failed', exitCode: 127 }),
     task('2', { desired: 'shutdown', state: 'failed', exitCode: 127 })],
   /^service web has 0\/2 tasks running; web.1: exit code 127$/],
+  ['it cannot start on its node', service(), [task('1', { state: 'rejected', error: 'EROFS', node: { name: 'node3' } })],
+    /web.1: EROFS \(on node3\)$/],
   ['an update stands still', service({ running: 2, update: { state: 'paused', message: 'web.1 failed' } }), [],
     /is paused: web.1 failed$/],
 ]
@@ -133,6 +135,7 @@ test('a crash loop hides no other missing replica, and a paused update hides no 
   t.is(missing?.text, 'service web has 0/2 tasks running; web.2: no suitable node')
   const paused = serviceProblems(service({ restarting, update: { state: 'paused', message: 'a task failed' } }), tasks, NOW)
   t.deepEqual(paused.map(({ text }) => text), ['the update of service web is paused: a task failed', loop!.text])
+  t.regex(paused[0]!.mend, /^tapmesh service rollback web\n.*: tapmesh service update --force web$/)
 })
 
 test('a missing task points to the logs only if its process failed', t => {

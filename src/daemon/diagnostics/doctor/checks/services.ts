@@ -27,7 +27,8 @@ export function serviceProblems(service: ServiceView, tasks: readonly ServiceTas
   const loops = restarting === undefined || restarting.loops === 0 ? [] : [crashLoop(name, restarting)]
   if (update?.state === 'paused' || update?.state === 'rollback_paused') {
     return [{ ...severityWith(running), text: `the update of service ${name} is paused: ${update.message}`,
-      mend: `tapmesh service rollback ${name}` }, ...loops]
+      mend: `tapmesh service rollback ${name}\n`
+        + `if the cause is gone, replace all its tasks instead: tapmesh service update --force ${name}` }, ...loops]
   }
   if (restarting === undefined || loops.length === 0) return missingTasks(service, tasks, wallMs)
   const lacksOthers = restarting.tasks + restarting.othersRunning + service.completed < service.wanted
@@ -72,14 +73,18 @@ function missingTasks(service: ServiceView, tasks: readonly ServiceTaskView[], w
       ?? all.find(({ error }) => error !== '')
     // A task that has not failed may still be starting.
     if (failed === undefined && !(isOld(all[0]!.stateAt) && isOld(service.updatedAt))) return []
-    return [{ name: all[0]!.name, isCrash: told !== undefined && hasCrashed(told),
-      why: told?.error || (failed === undefined ? all[0]!.state : `exit code ${failed.exitCode ?? 'unknown'}`) }]
+    const isCrash = told !== undefined && hasCrashed(told)
+    const why = told?.error || (failed === undefined ? all[0]!.state : `exit code ${failed.exitCode ?? 'unknown'}`)
+    // If a task does not start, the cause is often on its node.
+    const node = (told ?? failed ?? all[0]!).node?.name
+    return [{ name: all[0]!.name, isCrash, why,
+      place: isCrash || node === undefined || why.includes(node) ? '' : ` (on ${node})` }]
   })
   const status = job === undefined ? `service ${name} has ${running}/${wanted} tasks running`
     : `job ${name} has ${completed}/${job.total} tasks completed`
   return faults.length === 0 ? [] : [{ ...severityWith(running),
     text: `${status}; ${[...Map.groupBy(faults, ({ why }) => why)]
-      .slice(0, FAULTS_MAX).map(([why, same]) => `${same[0]!.name}: ${why}`).join('; ')}`,
+      .slice(0, FAULTS_MAX).map(([why, same]) => `${same[0]!.name}: ${why}${same[0]!.place}`).join('; ')}`,
     mend: [
       ...faults.some(({ isCrash }) => isCrash) ? [logsAdvice(name)] : [],
       `tapmesh service ps ${name}   # fix the errors shown, for example with: tapmesh service update ${name}`,
