@@ -121,7 +121,7 @@ export const DOCTOR_CHECKS = [
       + 'buffers that a user namespace keeps small.' },
   { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
     isAboutServices: true,
-    description: 'Reports missing replicas, crash loops and paused updates, with the tasks\' errors; only warns while '
+    description: 'Reports missing replicas, crash loops, and paused or stalled updates, with the tasks\' errors; only warns while '
       + 'other tasks of the service run.' },
   { id: 'tasks', severity: 'error', scope: 'node', title: 'running tasks have their process and their network',
     description: 'Reports service tasks that count as running although their process is gone, tasks whose interfaces '

@@ -110,6 +110,21 @@ for (const [what, view, tasks, told] of serviceRows) {
   })
 }
 
+test('an update is stalled once no task has changed for longer than its own waits explain', t => {
+  const texts = (second: object, delayMs = 0, state = 'updating'): string[] => serviceProblems(service({
+    running: 2,
+    update: { state, generation: 2, startedAt: at(500), message: 'update in progress' },
+    spec: { update: { delayMs, monitorMs: 5000 }, task: { stopGraceMs: 10_000 } },
+  }), [task('1', { state: 'running', generation: 1, stateAt: at(900) }),
+    task('2', { state: 'running', generation: 2, stateAt: at(100), ...second })], NOW).map(({ text }) => text)
+  t.deepEqual(texts({}),
+    ['the update of service web has made no progress for 100 s, with 1 old task left: update in progress'])
+  t.deepEqual(texts({ stateAt: at(70) }), [])
+  t.deepEqual(texts({ state: 'starting' }), [])
+  t.deepEqual(texts({}, 60_000), [])
+  t.deepEqual(texts({}, 0, 'completed'), [])
+})
+
 test('a crash loop is the same finding whether or not its tasks run, and names no node but that of the crash', t => {
   const restarting = { tasks: 2, loops: 2, othersRunning: 0, failures: 3,
     last: { id: 'x', name: 'web.1', node: 'node3', error: 'task: non-zero exit (3)' } }

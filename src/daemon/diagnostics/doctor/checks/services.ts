@@ -7,6 +7,10 @@ import { type Check, described, findingsOf, IN_NO_CLUSTER, NAME_IN_USE, type Pro
 const NAME = 'services'
 /** How long a starting task has before it counts as missing. */
 const BEGINNING_MS = 30_000
+/** How long an update may make no progress, beyond the waits that its service specifies. */
+const STALLED_MS = 60_000
+/** These may last for as long as an image pull, a start period or a connection. */
+const BUSY_STATES: readonly ServiceTaskView['state'][] = ['preparing', 'starting', 'draining']
 /** How many reasons are reported; the suggested command shows all. */
 const FAULTS_MAX = 3
 
@@ -30,11 +34,31 @@ export function serviceProblems(service: ServiceView, tasks: readonly ServiceTas
       mend: `tapmesh service rollback ${name}\n`
         + `if the cause is gone, replace all its tasks instead: tapmesh service update --force ${name}` }, ...loops]
   }
-  if (restarting === undefined || loops.length === 0) return missingTasks(service, tasks, wallMs)
+  if (restarting === undefined || loops.length === 0) {
+    return [...missingTasks(service, tasks, wallMs), ...stalledUpdate(service, tasks, wallMs)]
+  }
   const lacksOthers = restarting.tasks + restarting.othersRunning + service.completed < service.wanted
   const others = [...Map.groupBy(tasks, ({ slot }) => slot).values()]
     .filter(history => !history.some(hasCrashed)).flat()
   return [...loops, ...lacksOthers ? missingTasks(service, others, wallMs) : []]
+}
+
+function stalledUpdate({ name, spec, update }: ServiceView, tasks: readonly ServiceTaskView[], wallMs: number,
+): Problem[] {
+  if (update?.state !== 'updating' && update?.state !== 'rollback_started') return []
+  if (tasks.some(({ isAway, state }) => !isAway && BUSY_STATES.includes(state))) return []
+  const old = tasks.filter(({ generation, state }) => state === 'running' && generation < update.generation)
+  const { delayMs, monitorMs } = update.state === 'updating' ? spec.update : spec.rollback
+  const lastChangeMs = tasks.filter(({ state }) => state !== 'pending')
+    .reduce((last, { stateAt }) => Math.max(last, Date.parse(stateAt)), Date.parse(update.startedAt))
+  const stillMs = wallMs - lastChangeMs
+  if (old.length === 0 || stillMs <= STALLED_MS + delayMs + monitorMs + spec.task.stopGraceMs) return []
+  return [{
+    severity: 'warning',
+    text: `the update of service ${name} has made no progress for ${Math.round(stillMs / 1000)} s, `
+      + `with ${plural(old.length, 'old task')} left: ${update.message}`,
+    mend: `tapmesh service ps ${name}   # shows which tasks wait; first fix any problem of their nodes`,
+  }]
 }
 
 function severityWith(running: number): Pick<Problem, 'severity'> {
