@@ -31,15 +31,18 @@ export class Watchers {
   async* watch(signal: AbortSignal): AsyncGenerator<ClusterChangeView> {
     const waiting: ClusterChangeView[] = []
     let wake = (): void => {}
-    const watcher = { push: (change: ClusterChangeView) => (waiting.push(change), wake()) }
+    const watcher: Watcher = { push: change => {
+      // The generator does not run while its reader is stalled.
+      if (waiting.push(change) > WATCH_BEHIND_MAX) this.#watchers.delete(watcher)
+      wake()
+    } }
     const onAbort = (): void => wake()
     signal.addEventListener('abort', onAbort)
     this.#watchers.add(watcher)
     try {
       while (!signal.aborted && waiting.length <= WATCH_BEHIND_MAX) {
-        while (waiting.length > 0) yield waiting.shift()!
-        if (signal.aborted) return
-        await new Promise<void>(resolve => (wake = resolve))
+        if (waiting.length > 0) yield waiting.shift()!
+        else await new Promise<void>(resolve => (wake = resolve))
       }
     } finally {
       this.#watchers.delete(watcher)
