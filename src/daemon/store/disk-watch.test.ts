@@ -99,3 +99,18 @@ test.serial('failures are a fault when they last, and until the probe succeeds t
   await pass(3)
   t.deepEqual(changes, ['failing', 'works'])
 })
+
+test.serial('the timer runs only while there is something to watch', async t => {
+  const { changes, clock, disk, pass, sync, watch } = setUp(t)
+  const ticks = (): number => clock.run(clock.nowMs() + 5000)
+  void sync()
+  await pass(3)
+  t.is(ticks(), 0)
+  disk.syncSeconds = 1000
+  void sync()
+  await pass(1)
+  t.is(ticks(), 5)
+  watch.close()
+  await t.throwsAsync(watch.follow(Promise.reject(new Error('EIO'))))
+  t.deepEqual([ticks(), changes], [0, []])
+})

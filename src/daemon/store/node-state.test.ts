@@ -53,3 +53,32 @@ test('the lowest free slot follows the endpoints of tasks and of the host', t =>
   state.tasks.delete(task)
   t.is(state.nextPort().slot, 0)
 })
+
+test('a watcher of a value is called for its changes only, until it stops', t => {
+  const state = memoryState()
+  const seen = []
+  const unwatch = state.watch('link', () => seen.push(state.link))
+  const [link, alike] = [{}, {}]
+  for (const patch of [{ link }, { link }, { pathMtu: 1400 }, { link: alike }]) state.set(patch)
+  unwatch()
+  state.set({ link: null })
+  t.is(seen.length, 2)
+})
+
+test('only complete tasks are awaited after a restart, and an exposure holds its slot', t => {
+  const exposure = { network: 'net', portId: 9, slot: 0 }
+  const state = memoryState({ exposures: [exposure], tasks: [{ ...taskOf('a'), complete: true }, taskOf('b')] })
+  t.deepEqual([[...state.awaited.keys()], state.nextPort().slot], [['id-a'], 1])
+  t.deepEqual([state.exposureAt(9), state.exposureAt(1)], [exposure, undefined])
+})
+
+test('a record that another has replaced is neither stored nor deleted', t => {
+  const [old, written] = [taskOf('web'), []]
+  const write = (_kind, _key, value) => void written.push(value?.name)
+  const { tasks } = new NodeState({ ...emptyState(), tasks: [old] }, { commit: write, note: write }, new Map())
+  tasks.adopt(taskOf('web'))
+  tasks.commit(old, { name: 'a' })
+  tasks.update(old, { name: 'b' })
+  tasks.delete(old)
+  t.deepEqual([written, tasks.list().map(({ name }) => name), old.name], [['web'], ['web'], 'b'])
+})

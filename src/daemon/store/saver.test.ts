@@ -77,3 +77,29 @@ test('a change during a retry in the background is saved too', async t => {
   await nextTurn()
   t.deepEqual([disk.saved, saver.isWaiting], [2, false])
 })
+
+test('a failure is logged once for each cause, and keeps the time of the first', t => {
+  const [clock, unsaved, logged] = [new FakeClock(), new Map(), []]
+  const causes = ['full', 'full', 'EIO']
+  const log = { error: ({ err }) => logged.push(err.message), info: () => logged.push('saved') }
+  const saver = new Saver({ path: '/a/b', unsaved, clock, log, write() {
+    if (causes.length > 0) throw new Error(causes.shift())
+  } })
+  saver.saveSurely()
+  clock.advance(2 * SAVE_AGAIN_MS)
+  t.deepEqual([...unsaved.values()], [{ path: '/a/b', error: 'EIO', sinceMs: 0 }])
+  for (let n = 0; n < 2; n += 1) saver.save()
+  t.deepEqual([logged, clock.run(Infinity)], [['full', 'EIO', 'saved'], 0])
+})
+
+test('a write in the background that fails is not repeated for each change, nor after the close', async t => {
+  const [clock, unsaved] = [new FakeClock(), new Map()]
+  let tries = 0
+  const saver = new Saver({ path: '/a/b', unsaved, clock, log: pino({ level: 'silent' }),
+    write: () => Promise.reject(new Error(`try ${++tries}`)) })
+  for (const step of ['saveSurely', 'saveSurely', 'close'] as const) {
+    saver[step]()
+    await nextTurn()
+  }
+  t.deepEqual([tries, unsaved.size, clock.run(Infinity)], [2, 0, 0])
+})

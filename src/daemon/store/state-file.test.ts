@@ -237,3 +237,37 @@ test('older releases refuse the file exactly while a task with options of featur
   t.is(formatAfter(file => file.commit('tasks', task.id, task)), 2)
   t.is(formatAfter(file => file.note('tasks', task.id, undefined)), 1)
 })
+
+test('a request and a removal are synced before they are acknowledged, but a change of a task is not', async t => {
+  const { file, state } = open(directoryWith(t, { tasks: [OLD_TASK] }))
+  file.start()
+  const task = state.tasks.find('web')
+  const require = file.disk.require.bind(file.disk)
+  const isSynced = async (change: () => void): Promise<boolean> => {
+    let isRequired = false
+    file.disk.require = write => (isRequired = true, require(write))
+    await file.disk.durably(change)
+    return isRequired
+  }
+  t.false(await isSynced(() => state.tasks.update(task, { exitCode: 1 })))
+  t.true(await isSynced(() => state.tasks.commit(task, { exitCode: 2 })))
+  t.true(await isSynced(() => state.set({ pathMtu: 1400 })))
+  t.true(await isSynced(() => state.tasks.delete(task)))
+  await file.stopInBackground()
+})
+
+test('a port ID that a stored endpoint has is never given again', t => {
+  const endpoint = { portId: 40, slot: 0, network: 'n', interface: 'eth0', address: '10.0.0.2', mac: '' }
+  t.is(restart(directoryWith(t, { tasks: [{ ...OLD_TASK, endpoints: [endpoint] }] })).nextPortId, 41)
+})
+
+test('a paused task and a bridge network are not exported to releases that would misread them', t => {
+  const network = { id: 'n', name: 'local', createdAt: '', subnet: '', gateway: '', vni: 1, mtu: 1500, labels: {},
+    skipped: [], lastGiven: null }
+  for (const [records, message] of [[{ tasks: [{ ...OLD_TASK, paused: true }], networks: [network] }, /these tasks: web;/],
+    [{ networks: [{ ...network, bridge: {} }] }, /these networks or tasks: local;/]]) {
+    const at = directoryWith(t, records)
+    t.like(restart(at).networks[0], { attachable: true, internal: false })
+    t.throws(() => open(at).file.export(), { message })
+  }
+})

@@ -1,11 +1,13 @@
 // Rows that wait for the disk: the last version of each, in one transaction.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Persist, ReplicaMeta, StoredRow } from '../../cluster/tables/events.ts'
 import { NO_OCTETS } from '../../cluster/tables/rows.ts'
+import { temporaryDirectory } from './directory.test-kit.ts'
 import { Disk } from './disk.ts'
 import { SAVE_AGAIN_MS } from './saver.ts'
 import { StoreKeeper } from './store-keeper.ts'
@@ -79,3 +81,72 @@ for (const isQueued of [false, true]) {
     t.deepEqual(saved, ['a', 'b'])
   })
 }
+
+const isWaiting = (promise: Promise<unknown>) => Promise.race([promise.then(() => false), nextTurn(true)])
+
+/** A keeper whose store lists its transactions as "KEYS VOTES". */
+function listing(t) {
+  const [path, disk, written] = [`${temporaryDirectory(t)}/cluster.db`, new Disk(), []]
+  writeFileSync(`${path}-wal`, '')
+  const store = { isFull: false, save({ rows }: Persist, votes = '') {
+    if (store.isFull) throw new Error('disk full')
+    written.push(`${rows.map(({ row }) => row.key).join('')} ${votes}`.trim())
+  } }
+  const keeper = new StoreKeeper(store, { path, disk, unsaved: new Map(), clock: new FakeClock(),
+    log: pino({ level: 'silent' }) })
+  const save = (key: string): void => keeper.save(change([stored(key, 1)], [], 1))
+  return { disk, keeper, save, store, written }
+}
+
+test('votes are written once, with the rows of their flush', async t => {
+  const { disk, keeper, save, written } = listing(t)
+  keeper.saveVotes('v1', () => save('a'))
+  save('b')
+  const job = Promise.withResolvers<void>()
+  void disk.run(() => job.promise)
+  keeper.saveVotes('v2', () => save('c'))
+  save('d')
+  const synced = keeper.sync()
+  t.true(await isWaiting(synced))
+  job.resolve()
+  await synced
+  t.throws(() => keeper.saveVotes('v3', () => {}), { message: 'the daemon is stopping' })
+  save('e')
+  t.deepEqual(written, ['a v1', 'b', 'cd v2', 'e'])
+})
+
+test('a vote that the disk has refused is not written later, and the next one retries the rows at once', t => {
+  const { keeper, save, store, written } = listing(t)
+  store.isFull = true
+  t.throws(() => keeper.saveVotes('v1', () => save('a')), { message: 'disk full' })
+  t.throws(() => keeper.saveVotes('v2', () => t.fail()), { message: 'disk full' })
+  store.isFull = false
+  keeper.saveVotes('v3', () => save('b'))
+  t.deepEqual(written, ['a', 'b v3'])
+})
+
+test('rows wait for new keys, which do not wait for them', async t => {
+  const { disk, keeper, save, store, written } = listing(t)
+  disk.keysFailure = new Error('no keys')
+  save('a')
+  await t.throwsAsync(keeper.sync(), { message: 'no keys' })
+  await keeper.syncInJob()
+  disk.keysFailure = null
+  store.isFull = true
+  await t.throwsAsync(keeper.syncInJob(), { message: 'disk full' })
+  store.isFull = false
+  await keeper.syncInJob()
+  t.deepEqual([written, keeper.syncLatency.count], [['a'], 1])
+})
+
+test('closing writes the queued and refused rows, and no sync succeeds afterwards', async t => {
+  const { disk, keeper, save, store, written } = listing(t)
+  store.isFull = true
+  save('a')
+  void disk.run(() => nextTurn().then(() => store.isFull = false))
+  save('b')
+  await keeper.close()
+  save('c')
+  t.deepEqual(written, ['ab'])
+  await t.throwsAsync(keeper.sync(), { message: 'the daemon is stopping' })
+})

@@ -12,7 +12,7 @@ import { loadIdentity } from '../../cluster/identity/files.ts'
 import { checkOwner, makeTrust, verifyRow } from '../../cluster/identity/signature.ts'
 import { encodeService } from '../../cluster/services/service-codec.ts'
 import type { Persist, ReplicaMeta, StoredRow } from '../../cluster/tables/events.ts'
-import { NO_OCTETS } from '../../cluster/tables/rows.ts'
+import { EPOCH_MAX, NO_OCTETS } from '../../cluster/tables/rows.ts'
 import { Revocations } from '../orchestrator/membership/revocations.ts'
 import { ClusterRecords, recordOf } from './records/records.ts'
 import { removedKey } from './records/shapes.ts'
@@ -138,6 +138,7 @@ const damages: [name: string, damage: (path: string) => void, message: RegExp][]
   ['garbage', path => writeFileSync(path, 'garbage'.repeat(2000)), /not a database/],
   ['half of it', path => truncateSync(path, 4096), /is corrupt/],
   ['one octet of a row', path => flip(path, readFileSync(path).indexOf('the-value')), /"a"/],
+  ['one octet of its clocks', path => flip(path, readFileSync(path).indexOf('hlcCounter')), /checksum mismatch/],
   ['another program\'s', path => {
     rmSync(path)
     new DatabaseSync(path).exec('CREATE TABLE other (a)')
@@ -254,4 +255,50 @@ test('the file has a format that older releases refuse exactly while it holds ro
   t.is(formatAfter({ rows: [policy({ fqdn: 'example.com' })] }), 2)
   t.is(formatAfter({ rows: [service('p', OLD)] }), 2)
   t.is(formatAfter({ rows: [policy({ service: 'fqdn' })] }), 1)
+})
+
+test('a store knows whether it is the file that was last written', t => {
+  const folder = directory(t)
+  const path = join(folder, 'store.db')
+  const opened = (file: string) => {
+    const store = openStore(file, WALL_MS)
+    store.close()
+    return [store.isCopy, store.recordsBirth]
+  }
+  t.deepEqual(opened(path), [false, false])
+  const store = openStore(path, WALL_MS)
+  store.save(change([]), { vote: 1 })
+  store.save(change([]))
+  store.close()
+  t.deepEqual(opened(path), [false, true])
+  // Birth times are as coarse as the kernel's tick.
+  const copy = join(folder, 'copy.db')
+  const { birthtimeMs } = statSync(path)
+  do {
+    rmSync(copy, { force: true })
+    copyFileSync(path, copy)
+  } while (birthtimeMs > 0 && statSync(copy).birthtimeMs === birthtimeMs)
+  const copied = openStore(copy, WALL_MS)
+  copied.close()
+  t.deepEqual([copied.isCopy, copied.votes], [birthtimeMs > 0, { vote: 1 }])
+})
+
+test('rows with positions need format 4 for as long as there are any', t => {
+  const path = join(directory(t), 'store.db')
+  const formatAfter = (...marks: boolean[]) => {
+    const store = openStore(path, WALL_MS)
+    for (const hasMarks of marks) store.save(change([], [], { ...META, hasMarks }))
+    store.close()
+    using database = new DatabaseSync(path)
+    return database.prepare('PRAGMA user_version').get()!['user_version']
+  }
+  t.deepEqual([formatAfter(true), formatAfter(false), formatAfter(true, false)], [4, 1, 1])
+})
+
+test('the last boot epoch is used, and then the store is refused', t => {
+  const path = join(directory(t), 'store.db')
+  const store = openStore(path, Date.UTC(2200, 0))
+  store.close()
+  t.is(store.epoch, EPOCH_MAX)
+  for (let n = 0; n < 2; n += 1) t.throws(() => openStore(path, WALL_MS), { message: /boot epochs are exhausted/ })
 })

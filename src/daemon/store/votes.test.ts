@@ -1,10 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import test from 'ava'
 import { systemClock } from '../../base/clock.ts'
 import { emptyVotes } from '../../cluster/agreement/messages.ts'
 import { Disk } from './disk.ts'
-import { removeVoterFile, VoteStore } from './votes.ts'
+import { discardVotes, removeVoterFile, VoteStore } from './votes.ts'
 
 const votesAt = position => ({ ...emptyVotes('t'), head: { position, voters: [{ node: 'n', token: 't' }], ids: [] } })
 
@@ -65,4 +65,54 @@ test('the votes of release 0.2.0 stay valid', async t => {
   t.deepEqual(disk.open().votes, votesAt(1))
   await disk.vote(2)
   t.deepEqual(disk.open().votes, votesAt(2))
+})
+
+test('a vote is in the voter file only after cluster.db is synced, and is synced once', async t => {
+  const { directory } = diskOf(t)
+  const counts = []
+  const count = () => JSON.parse(readFileSync(`${directory}/voter`, 'utf8')).count
+  const disk = new Disk()
+  const store = new VoteStore({ directory, clock: systemClock, stored: null, isCopy: false, save() {}, disk,
+    sync: () => disk.settled().then(() => counts.push(count())) })
+  t.like(store, { votes: null, wasVoter: false, isRolledBack: false })
+  await store.sync()
+  for (const position of [1, 2]) {
+    store.save(votesAt(position))
+    await store.sync()
+    await store.sync()
+  }
+  t.deepEqual([counts, count()], [[0, 1], 2])
+})
+
+test('a node counts as a voter by the last votes that have a head', async t => {
+  const disk = diskOf(t)
+  const wasVoterAfter = async votes => {
+    const store = disk.open()
+    store.save(votes)
+    await store.sync()
+    return disk.open().wasVoter
+  }
+  const withoutVoters = { ...emptyVotes('t'), head: { position: 2, voters: [], ids: [] } }
+  const found = []
+  for (const votes of [votesAt(0), votesAt(1), emptyVotes('t'), withoutVoters]) found.push(await wasVoterAfter(votes))
+  t.deepEqual(found, [false, true, true, false])
+})
+
+test('votes that were discarded on purpose, or that have no count, show no rollback', async t => {
+  const disk = diskOf(t)
+  await disk.vote(1)
+  discardVotes(disk.directory)
+  t.like(disk.open(), { votes: null, isRolledBack: false })
+  writeFileSync(`${disk.directory}/voter`, '{"runs":["a"],"isVoter":true}\n')
+  t.like(disk.open(), { votes: null, isRolledBack: false })
+})
+
+test('a voter file that cannot be written fails the vote, until it can', async t => {
+  const disk = diskOf(t)
+  const store = disk.open()
+  mkdirSync(`${disk.directory}/voter`)
+  await t.throwsAsync(disk.vote(1, store), { code: 'TM_STORE', message: /voter/ })
+  rmSync(`${disk.directory}/voter`, { recursive: true })
+  await store.sync()
+  t.deepEqual(disk.open().votes, votesAt(1))
 })

@@ -1,8 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import test from 'ava'
+import { temporaryDirectory } from '../directory.test-kit.ts'
 import { Disk } from '../disk.ts'
-import { History, writeMarker } from './history.ts'
+import { isRestored } from '../restored.ts'
+import { History, readMarker, writeMarker } from './history.ts'
 
 const rowsOf = ids => ({
   rows: ids.map(id => ({ row: { table: 'node', key: `${id}/self`, value: new Uint8Array() } })),
@@ -16,6 +18,9 @@ const CASES = [
   ['the only node of an earlier release', { restored: ALONE, recordsBirth: false }, 'intact'],
   ['the only node, restored on its disk', { marker: 'alone', restored: ALONE, isBackup: true }, 'intact'],
   ['the only node, moved to another disk', { marker: 'alone', restored: ALONE, isCopy: true }, 'intact'],
+  ['the only node of an earlier release, perhaps moved', { restored: ALONE, recordsBirth: false, isCopy: true },
+    'intact'],
+  ['a node that stopped while it fetched', { marker: 'fetching', restored: WITH_PEER }, 'fetching'],
   ['a node with only its identity', { restored: null }, 'fetching'],
   ['that node after it has written its own rows, and lost the marker again', { restored: ALONE }, 'fetching'],
   ['a member without tables', { marker: 'synced', restored: null }, 'fetching'],
@@ -40,3 +45,28 @@ for (const [title, { isBackup, isRolledBack = false, marker, ...store }, state] 
     await disk.settled()
   })
 }
+
+test('the files follow a copy only once it is complete', async t => {
+  const [directory, disk] = [temporaryDirectory(t), new Disk()]
+  const history = new History({ directory, disk, nodeId: 'a', isRolledBack: true, store: { restored: WITH_PEER } })
+  const filesAfter = async hasPeers => {
+    history.save(hasPeers)
+    await disk.settled()
+    return [readMarker(directory, 'a'), isRestored(directory)]
+  }
+  t.deepEqual(await filesAfter(true), [undefined, true])
+  history.complete()
+  t.deepEqual([await filesAfter(true), await filesAfter(false)], [['synced', false], ['alone', false]])
+  t.is(readMarker(directory, 'b'), undefined, 'the marker of an earlier membership does not count')
+})
+
+test('the marker is written at the start, and a failure to write it is reported', async t => {
+  const [directory, disk, errors] = [temporaryDirectory(t), new Disk(), []]
+  const open = async (restored, at = directory) => {
+    void new History({ directory: at, disk, nodeId: 'a', store: { restored }, onError: error => errors.push(error) })
+    await disk.settled()
+    return readMarker(at, 'a')
+  }
+  t.deepEqual([await open(ALONE), await open(WITH_PEER), await open(null)], ['alone', 'synced', 'fetching'])
+  t.deepEqual([await open(null, `${directory}/missing`), errors.length], [undefined, 1])
+})
