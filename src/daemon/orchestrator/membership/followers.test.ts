@@ -6,8 +6,10 @@ import { EVERY_SECOND } from '../../../base/loop.ts'
 import { withLoops } from '../../../base/loop.test-kit.ts'
 import { nextTurn } from '../../../base/next-turn.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
-import { Followers, where } from './followers.ts'
+import { put, putNode, putService, putTask, recordsOf } from '../../store/records/records.test-kit.ts'
+import { daemonFollowers, Followers, where } from './followers.ts'
 
 function partsOf() {
   const errors: string[] = []
@@ -70,4 +72,48 @@ test('a follower whose write is refused is logged once and retried, and the othe
 test('any other error of a follower is not caught', t => {
   const followers = new Followers({} as ClusterLink, [{ follow: () => JSON.parse('') }], partsOf())
   t.throws(() => followers.start(), { instanceOf: SyntaxError })
+})
+
+test('each part of the daemon runs for the rows that concern it on this node', async t => {
+  const records = recordsOf({}, {})
+  const runs = new Set<string>()
+  const part = (name: string) => ({ follow: () => runs.add(name), followReplica() {} })
+  const [networks, published] = [new WatchedMap(), new WatchedMap()]
+  const parts = Object.fromEntries(['volumes', 'subnets', 'ports', 'floating', 'ingress', 'keeper']
+    .map(name => [name, part(name)]))
+  const always = { follow() {} }
+  const followers = new Followers({ nodeId: 'n1', records },
+    daemonFollowers({ ...parts, leases: always, agent: always, networks, published }), partsOf())
+  followers.start()
+  t.is(runs.size, 6)
+  const { facts } = records
+  const service = (ports: object[]) => ({ id: 'web', spec: specOf('web', 1, {}, { ports }) })
+  const putTasks = (node: string) => () => putTask(records, `web.1@${node}`, 't')
+  for (const [change, expected] of [
+    [() => putNode(records, 'n1', { version: '2' }), 'volumes floating keeper'],
+    [() => putNode(records, 'n2', { version: '2' }), 'floating'],
+    [() => put(records, 'volume', 'n1/data', { uses: {} }), 'volumes'],
+    [() => put(records, 'volume', 'n2/data', { uses: {} }), ''],
+    [() => put(records, 'volume', 'n9/data', { uses: {} }), 'volumes'],
+    [() => networks.set('net', {}), 'subnets ingress'],
+    [() => published.set('80', {}), 'ingress'],
+    [() => records.leases.set('net/node/n2', {}), ''],
+    [() => records.leases.set('net/node/n1', {}), 'ingress'],
+    [() => putService(records, 'db'), ''],
+    [() => records.services.set('db', { ...records.services.get('db'), pins: [] }), 'keeper'],
+    [() => facts.services.set('web', service([{ published: 80, target: 80, protocol: 'tcp', mode: 'ingress' }])), 'ingress'],
+    [putTasks('n1'), ''],
+    [() => records.floating.set('192.0.2.9', {}), 'floating ingress'],
+    [() => putService(records, 'cache'), 'floating'],
+    [() => put(records, 'task', 'n1/t', null), 'floating'],
+    [putTasks('n2'), ''],
+    [() => records.closedTunnels.set('node2', true), 'floating'],
+    [putTasks('n3'), 'floating'],
+  ]) {
+    runs.clear()
+    change()
+    await turn()
+    t.is([...runs].join(' '), expected, String(change))
+  }
+  followers.stop()
 })

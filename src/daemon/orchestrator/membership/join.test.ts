@@ -3,9 +3,13 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import test from 'ava'
 import { systemClock } from '../../../base/clock.ts'
+import { familyOf } from '../../../base/ip.ts'
+import { OWN_HOSTS, unusedPort } from '../../../base/own-address.test-kit.ts'
 import { formatToken, SECRET_OCTETS } from '../../../cluster/identity/token.ts'
 import { CONNECTION_TIMEOUT_MS } from '../../../cluster/rpc/protocol.ts'
-import { joinCluster, targetsOf } from './join.ts'
+import { recordsOf } from '../../store/records/records.test-kit.ts'
+import { networkIdOf } from '../../store/records/shapes.ts'
+import { ingressNotices, joinCluster, targetsOf } from './join.ts'
 
 const rows: [seed: string, asked: string[]][] = [
   ['node1', ['node1 7946']],
@@ -51,4 +55,39 @@ test('a node behind NAT whose join times out is advised to try the private addre
   }
   await t.throwsAsync(joinAs('203.0.113.12'), { message: /timed out.*same NAT.*its private address/ })
   await t.throwsAsync(joinAs('127.0.0.1'), { message: /timed out.*to that port$/ })
+})
+
+test('the error names each host that has failed once, and a missing address family', async t => {
+  const [port, other] = [unusedPort(), unusedPort()]
+  const token = formatToken({ authorityDigest: new Uint8Array(32), secret: new Uint8Array(SECRET_OCTETS) })
+  const host = { clock: systemClock, version: '1', addresses: async () => [], log: { warn() {} },
+    plane: { datapath: { counts: () => ({}) } },
+    config: { node: { name: 'node2' }, mesh: { port: 7946 }, underlay: { port: 4789 } } }
+  const failure = async (local: string, seeds: string[], more = {}): Promise<string> => {
+    const pair = { advertised: local, local }
+    const own = { mesh: pair, data: pair, family: familyOf(local), ...more }
+    return (await t.throwsAsync(joinCluster(host, { token, seeds }, own))).message
+  }
+  const [first, second] = OWN_HOSTS.map(one => `${one}:${port}`)
+  const text = await failure('127.0.0.1', [`${OWN_HOSTS[0]}:${other}`, first, second])
+  t.deepEqual([`:${other}`, first, second, 'only IPv'].map(word => text.includes(word)), [false, true, true, false])
+  t.regex(await failure('::1', [first]), /this node has only IPv6: specify/)
+  t.notRegex(await failure('::1', [first], { address6: '::1' }), /this node has only/)
+  t.regex(await failure('127.0.0.1', []), /specify the address of at least one/)
+})
+
+test('a join waits for the rows that show whether it has an ingress address', async t => {
+  const isReady = async (state: string, hasIngress: boolean): Promise<boolean> => {
+    const records = recordsOf({})
+    if (hasIngress) records.networks.set(networkIdOf('ingress'), { subnet: '10.0.0.0/24' })
+    let result
+    const until = async holds => {
+      result = holds()
+      records.networks.clear()
+    }
+    t.deepEqual(await ingressNotices({}, { nodeId: 'n1', records, replica: { state }, node: { until } }), [])
+    return result
+  }
+  t.deepEqual([await isReady('current', true), await isReady('comparing', false), await isReady('comparing', true),
+    await isReady('fetching', false)], [true, true, false, false])
 })
