@@ -1,5 +1,5 @@
 // The files of a restore, which the next process installs or discards.
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { temporaryDirectory } from './directory.test-kit.ts'
 import { commitRestore, finishRestore, FROM_BACKUP, isRestored, stagingDirectory } from './restored.ts'
@@ -40,3 +40,9 @@ for (const isInterrupted of [false, true]) {
     t.deepEqual([read('voter'), isRestored(directory)], [VOTER, true])
   })
 }
+
+test('a committed restore that cannot be read is an error', t => {
+  const { directory } = prepared(t)
+  symlinkSync('restore.ready', `${directory}/restore.ready`)
+  t.throws(() => finishRestore(directory), { code: 'TM_STORE' })
+})

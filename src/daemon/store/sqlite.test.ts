@@ -1,9 +1,10 @@
 // What a checkpoint costs, and what it writes again after a failed sync.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { dirname } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { syncs } from '../../base/syncs.test-kit.ts'
-import { Database } from './sqlite.ts'
+import { createDatabase, Database, removeDatabase } from './sqlite.ts'
 
 const KIND = { applicationId: 1, schema: 'CREATE TABLE t (n INTEGER PRIMARY KEY, v BLOB);', remedy: () => '' }
 
@@ -60,3 +61,18 @@ for (const retry of ['checkpoint', 'close'] as const) {
     t.true(readFileSync(database.path).equals(written!))
   })
 }
+
+test.serial('no transaction starts during a checkpoint', async t => {
+  const { database, put } = await filled(t, 1)
+  database.transaction(() => put(1, 1))
+  const checkpoint = database.checkpoint()
+  t.throws(() => database.transaction(() => t.fail()), { message: /before its checkpoint has finished/ })
+  t.true(await checkpoint)
+})
+
+test.serial('a database that cannot be read, created or removed is an error that names it', async t => {
+  const { database } = await filled(t, 1)
+  t.throws(() => database.all('SELECT * FROM missing'), { message: /t\.db/ })
+  await t.throwsAsync(createDatabase(`${dirname(database.path)}/missing/t.db`, KIND), { code: 'TM_STORE' })
+  t.throws(() => removeDatabase(dirname(database.path)), { code: 'TM_STORE' })
+})

@@ -30,7 +30,7 @@ const STORES = {
     const file = new StateFile({ directory, clock, log })
     file.start()
     t.teardown(() => file.disk.settled().then(() => file.stop()))
-    return { disk: file.disk, unsaved: file.unsaved, sql: `SELECT json ->> '$' ->> 0 AS n FROM records`,
+    return { file, disk: file.disk, unsaved: file.unsaved, sql: `SELECT json ->> '$' ->> 0 AS n FROM records`,
       put: (...values) => file.disk.durably(() => file.commit('settings', 'siteId', JSON.stringify(values))) }
   },
   'cluster.db': async (t, directory, clock) => {
@@ -159,4 +159,33 @@ test.serial('a queued vote that the disk refuses is not reported as synced', asy
     }
   )
   await t.throwsAsync(put(2), { message: 'disk full' })
+})
+
+test.serial('after a request that has waited for a checkpoint, a change of a task again needs no sync', async t => {
+  const { disk, file, put } = await open(t, 'state.db')
+  const { reached, release } = holdSyncs(t, /\.db$/)
+  const first = put(2, LARGE)
+  await reached
+  const second = put(3)
+  release()
+  await Promise.all([first, second])
+  await disk.settled()
+  const synced = []
+  syncs.background = name => void synced.push(name)
+  await disk.durably(() => file.note('tasks', 'web', {}))
+  t.deepEqual(synced, [])
+})
+
+test.serial('a request that has waited for a checkpoint fails with it', async t => {
+  const { clock, disk, put } = await open(t, 'state.db')
+  const [reached, checkpoint] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  syncs.background = name => name === 'state.db' ? (reached.resolve(), checkpoint.promise) : null
+  const first = Promise.allSettled([put(2, LARGE)])
+  await reached.promise
+  const second = t.throwsAsync(put(3), { message: /input\/output error/ })
+  checkpoint.reject(Object.assign(new Error('EIO'), { code: 'EIO' }))
+  await Promise.all([first, second])
+  syncs.background = () => null
+  clock.advance(SAVE_AGAIN_MS)
+  await disk.settled()
 })

@@ -8,6 +8,7 @@ import { until } from '../../../base/until.test-kit.ts'
 import { NO_UNDERLAY } from '../../../overlay/workers/underlay.ts'
 import { MANAGER, putRole, putSettings } from '../../store/records/records.test-kit.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
+import { historyOf } from '../conflicts/history.ts'
 import { startMember } from './host.test-kit.ts'
 import { memberOf } from './members.test-kit.ts'
 import { manager, worker } from './trust-parts.test-kit.ts'
@@ -378,4 +379,23 @@ test('peers show their encrypted networks only if there are any, and a ping repo
   const ping = await cluster.ping('node2', 1, new AbortController().signal)
   t.deepEqual([ping.underlay, 'tunnel' in ping, ping.notes[0]], [null, false,
     'underlay latency not measured: not started'])
+})
+
+test('a change after a restart records that it knew the stored row', async t => {
+  const { cluster, life, newCluster, state } = await startMember(t)
+  await life.change(() => ({ writes: [NETWORK] }))
+  const stored = historyOf(life.node.tables.get('network', 'net'))
+  await cluster.stop()
+  await newCluster().start()
+  state.link.write([NETWORK])
+  t.deepEqual(historyOf(state.link.node.tables.get('network', 'net')).created, stored.created)
+})
+
+test('a rotation on request is replicated', async t => {
+  const { cluster, life, pass } = await startMember(t)
+  const replicated = []
+  life.agreement.replicate = async what => void replicated.push([what, life.identity.ring.rotatedAtMs])
+  await pass(60_000)
+  await cluster.rotateKeys()
+  t.deepEqual(replicated, [['keys', manager.ring.rotatedAtMs + 60_000]])
 })

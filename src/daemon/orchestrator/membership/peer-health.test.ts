@@ -4,6 +4,7 @@ import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import type { KeepAliveState } from '../../../cluster/mesh/keepalive.ts'
 import type { ClusterNode, GossipMember } from '../../../overlay/gossip.ts'
+import { PathProber } from '../../network/underlay/path-prober.ts'
 import { putNode, recordsOf } from '../../store/records/records.test-kit.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
@@ -103,4 +104,20 @@ test('the paths are measured again when the MTU or the IPv6 address of the under
     health.followUnderlay()
     return hasMoved
   }), [false, true, true])
+})
+
+test.serial('paths and tunnels are probed from the start to the close, and the paths again after a move', t => {
+  const { health } = healthOf([], [])
+  const calls = []
+  for (const method of ['start', 'close', 'setMembers']) {
+    const original = PathProber.prototype[method]
+    PathProber.prototype[method] = () => void calls.push(`paths ${method}`)
+    t.teardown(() => PathProber.prototype[method] = original)
+  }
+  for (const method of ['start', 'close', 'follow']) health.tunnels[method] = () => calls.push(`tunnels ${method}`)
+  t.deepEqual(['start', 'move', 'close'].map(method => (health[method](), calls.splice(0))), [
+    ['paths start', 'tunnels start'],
+    ['paths close', 'paths start', 'tunnels follow', 'paths setMembers'],
+    ['paths close', 'tunnels close'],
+  ])
 })

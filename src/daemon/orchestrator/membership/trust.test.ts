@@ -171,3 +171,16 @@ test('a node acts on a decision about its role as soon as it reads it', async t 
   await pass()
   t.is(requests, 1)
 })
+
+test('revocations are swept once a minute, with a warning only if some were cut from the list', async t => {
+  const { life, logged, pass } = await startMember(t)
+  let sweeps = 0
+  life.trust.revocations.writeEnds = () => (sweeps += 1, [])
+  Object.defineProperty(life.trust.revocations, 'cut', { get: () => Number(sweeps > 1) })
+  const warnings = (): number => logged.filter(text => text.startsWith('revocation list is full')).length
+  await life.save()
+  for (const expected of [[1, 0], [2, 1]]) {
+    for (let n = 0; n < 31; n += 1) await pass(2000)
+    t.deepEqual([sweeps, warnings()], expected)
+  }
+})
