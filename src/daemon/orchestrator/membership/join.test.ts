@@ -54,7 +54,8 @@ test('a node behind NAT whose join times out is advised to try the private addre
     return joinCluster(host, { token, seeds: [`127.0.0.1:${server.address().port}`] }, { mesh: pair, data: pair })
   }
   await t.throwsAsync(joinAs('203.0.113.12'), { message: /timed out.*same NAT.*its private address/ })
-  await t.throwsAsync(joinAs('127.0.0.1'), { message: /timed out.*to that port$/ })
+  // The shortened timeout may end before or after the connection is accepted.
+  await t.throwsAsync(joinAs('127.0.0.1'), { message: /timed out.*(?:to that port|MTU of the path)$/ })
 })
 
 test('the error names each host that has failed once, and a missing address family', async t => {
