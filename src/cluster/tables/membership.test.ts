@@ -72,7 +72,7 @@ for (const [cause, act, ms, during, after] of [
     t.is(node.due('upkeep'), ms)
     for (const [passedMs, state, dueMs] of [[ms - 1, during, 1], [1, after, Infinity]]) {
       node.pass(passedMs)
-      t.deepEqual([node.membership.upkeep(), node.state(), node.due('upkeep')], [[], state, dueMs])
+      t.deepEqual([node.membership.upkeep(new Set()), node.state(), node.due('upkeep')], [[], state, dueMs])
     }
   })
 }
@@ -86,7 +86,7 @@ test('further boots do not extend a grace, in which the old rows are not replica
   membership.set([peer('b', 'alive', 103)])
   pass(400)
   membership.stalled(1000)
-  membership.upkeep()
+  membership.upkeep(new Set())
   t.is(state(), 'dropped')
 })
 
@@ -100,9 +100,9 @@ test('a failure ends a grace, and a failed owner gets none', t => {
 test('an owner that keeps its rows is asked every 200 ms until they have arrived', t => {
   const { due, membership, take } = setUp({ ...peer('b'), keepsRows: true })
   take(epochRow('b', 101))
-  t.deepEqual([due('upkeep'), membership.upkeep(), due('upkeep')], [200, ['b'], 200])
+  t.deepEqual([due('upkeep'), membership.upkeep(new Set()), due('upkeep')], [200, ['b'], 200])
   take(rowOf('b', ENDPOINTS, 'b-id/e', 'x', 1, 101))
-  t.deepEqual([membership.upkeep(), due('upkeep')], [[], Infinity])
+  t.deepEqual([membership.upkeep(new Set()), due('upkeep')], [[], Infinity])
 })
 
 test('an announced restart shows the rows until its deadline, and then the node is overdue', t => {
