@@ -168,6 +168,17 @@ test('without an underlay, a member has the addresses that it had', async t => {
   }
 })
 
+test('gossip on an interface uses the family of the underlay, or without one that of its last address', async t => {
+  for (const [underlay, last, expected] of [[ETH0_6, '192.0.2.9', A6], [ETH0, 'fd00::9', A],
+    [NO_UNDERLAY, 'fd00::9', A6], [NO_UNDERLAY, '192.0.2.9', A]]) {
+    const host = hostOf({ mesh: { listenAddress: 'eth0' } })
+    host.plane.underlay = underlay
+    const own = new OwnAddresses(host, last)
+    await own.refresh()
+    t.is(own.mesh.local, expected)
+  }
+})
+
 test('settings that cannot be applied are reported', async t => {
   const faultsOf = async settings => {
     const own = new OwnAddresses(hostOf(settings))

@@ -4,8 +4,10 @@ import { AUTHORITY_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { renewalDueMs } from '../../../cluster/identity/certificates.ts'
 import { makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
 import { encodeNotice, EPOCH_GRACE_MS, ROTATE_EVERY_MS } from '../../../cluster/identity/keyring.ts'
+import { signRow } from '../../../cluster/identity/signature.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import { encodeOwnerEpoch, epochKey, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
+import { encodeMark } from '../../../cluster/tables/rows.ts'
 import { until } from '../../../base/until.test-kit.ts'
 import { MANAGER, putRole } from '../../store/records/records.test-kit.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
@@ -76,6 +78,26 @@ for (const [what, role, decision, lifeMs] of [['worker', 'worker', undefined, RE
     t.is(life.records.roles.size, 0)
   })
 }
+
+function agreed(signer, write, position: number) {
+  const row = { ...signed(signer, write), proof: encodeMark({ position, isAgreed: true }) }
+  return { ...row, proof: Buffer.concat([row.proof, signRow(signer, row)]) }
+}
+
+test('the agreed rows of a manager are valid up to the position of its demotion, and of its removal', async t => {
+  const id = 'z'.repeat(ID.length)
+  const former = await makeMember(manager, { nodeId: id, ...MANAGER })
+  const { life, pass } = await startMember(t, worker)
+  const faultsAt = (...positions: number[]) =>
+    positions.map(position => life.trust.faultOf(agreed(former, { table: 'service', key: 'a', value: null }, position)))
+  receive(life, agreed(manager, roleWrite(id, { role: 'worker', retiredAt: NOW_MS + 1000 }), 5))
+  await pass()
+  t.deepEqual(faultsAt(4, 6), [null, 'not-a-manager'])
+  receive(life, agreed(manager, roleWrite(id, MANAGER), 7))
+  receive(life, agreed(manager, life.trust.revocations.write({ id, name: 'former', ...MANAGER }, NOW_MS, null), 9))
+  await pass()
+  t.deepEqual(faultsAt(8, 10), [null, 'removed-member'])
+})
 
 test('the old keys are forgotten without any other event', async t => {
   const { life, pass } = await startMember(t)

@@ -138,6 +138,15 @@ test('a wrong source address closes the tunnel without a log entry', async t => 
   }
 })
 
+test('a source address that is still wrong after a move closes the tunnel again', async t => {
+  const { a, pass } = await setUp(one => one.source = '203.0.113.9')
+  a.address = '192.0.2.9'
+  a.follow()
+  t.is(a.closed.size, 0, 'the report from before the move does not count')
+  await pass(100)
+  t.deepEqual([...a.closed.keys()], ['b'])
+})
+
 test('a tunnel is probed again when either end has another address', async t => {
   for (const [who, field] of [['a', 'address'], ['a', 'local'], ['b', 'address'], ['b', 'local']]) {
     const nodes = await setUp()

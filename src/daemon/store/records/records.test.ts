@@ -1,6 +1,7 @@
 // What ClusterRecords derives from the rows, and the small questions that are asked of it.
 import test from 'ava'
 import { FEATURES } from '../../../cluster/features/level.ts'
+import { previousKey } from '../../../cluster/services/rows.ts'
 import { allAddressesOf, localAddressesOf, meshAddressFor } from './addresses.ts'
 import { levelInUse, tasksOf } from './facts.ts'
 import { AGREED_TABLES, SHARED_TABLES, writerOf } from './kinds.ts'
@@ -40,6 +41,24 @@ test('a node follows its row, its role and its spec, and goes with its row', t =
   t.deepEqual(records.roleOf('n2'), { certified: 'worker', decision: undefined, isCopying: false })
   put(records, 'node', 'n1/self', null)
   t.deepEqual([records.nodes.size, records.facts.nodes.size, records.dataAddresses.size], [0, 0, 0])
+})
+
+test('the facts follow the partition rule and the level limit in the settings', t => {
+  const records = recordsOf(MANAGER)
+  const view = () => [records.facts.onPartition, records.facts.allows('slotGaps')]
+  putSettings(records, { onPartition: 'continue', maxLevel: FEATURES.slotGaps - 1 })
+  t.deepEqual(view(), ['continue', false])
+  putSettings(records, {})
+  t.deepEqual(view(), [undefined, true])
+})
+
+test('the row of a previous version is stored, but is no change of its service', t => {
+  const records = recordsOf()
+  const versions = []
+  records.facts.services.watch((_, service) => versions.push(service?.version))
+  putService(records, 'web', { version: 2 })
+  putService(records, 'web', { version: 1 }, previousKey('web'))
+  t.deepEqual([versions, records.facts.rows.get(previousKey('web'))?.version], [[2], 1])
 })
 
 test('only the nodes that are waited for now count as restarting', t => {
