@@ -29,6 +29,8 @@ export type NodeFact = Readonly<{
   address?: string | undefined
   /** Only of this node: its disk has failed. It keeps its tasks, but takes on no work. To the others it is not alive. */
   isSuspended?: true
+  /** Only of another node: it is suspended. So it is not alive, although it is reachable and runs its tasks. */
+  hasDiskFault?: true
   /** How well this node hears it; without it `isAlive` is all that is known. */
   contact?: Contact
 }>

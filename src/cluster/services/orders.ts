@@ -32,8 +32,6 @@ export type Surroundings = Readonly<{
   occupantOf?: (service: string, slot: string) => string | null
   /** Whether a process runs in a slot on this node or is about to, even if its exit cannot be recorded. Default: true. */
   mayHaveProcess?: (service: string, slot: string) => boolean
-  /** Whether another node is reachable, and counts as down only because its disk has failed. */
-  isSuspended?: (node: string) => boolean
   /** false while a floating address is moving away from a running task. It is called until the task may stop. */
   mayStop?: (task: string, service: string) => boolean
   /** Whether the rows that this node has written are on its disk. */

@@ -29,7 +29,7 @@ import { RolloutDriver } from '../rollout/rollout.ts'
 import { previousKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
 import { compareSlots, policyIn, replaceOrder } from '../slots.ts'
-import { SharedWriters } from './shared-writers.ts'
+import { SharedWriters, suspendedWriters } from './shared-writers.ts'
 import { Starts } from './starts.ts'
 import { type Step, TaskAgenda } from './step.ts'
 import { Takeovers } from './takeovers.ts'
@@ -350,7 +350,9 @@ export class Orchestrator {
         if (atMs > nowMs) this.#due.slots.markAt(key, atMs)
         return []
       }
-      const own = this.#own.add(this.#makeId(), claimRow(plan.service, plan, wallMs), nowMs)
+      const row = claimRow(plan.service, plan, wallMs)
+      const standsBy = suspendedWriters(step, plan).length > 0
+      const own = this.#own.add(this.#makeId(), standsBy ? { ...row, standby: 'preparing' } : row, nowMs)
       this.#reservations.add(step, own, plan)
       this.#gate.add(step, own, plan)
       this.#terms.add(own, majority.isAnyMissing)

@@ -1,7 +1,8 @@
 import test from 'ava'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { ClusterFacts } from '../facts.ts'
-import type { Orders } from '../orders.ts'
+import type { LocalEvent, Orders } from '../orders.ts'
+import type { ServiceTaskRow } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import type { TaskMount } from '../spec/mounts.ts'
 import { templateOf } from '../templates.ts'
@@ -11,6 +12,7 @@ import { decodePermit, encodePermit, type PermitMessage } from './permit-message
 
 const SHARED: TaskMount = { type: 'volume', source: 'data', target: '/mnt',
   driverOptions: { type: 'nfs', device: ':/export', o: 'addr=192.0.2.9' } }
+const SUSPENDED_PEER = { isAlive: false, hasDiskFault: true } as const
 const CLAIM = { task: 'new', service: 'db', slot: '1' }
 
 /** The disk of n1 has failed while it ran the task. The test plays the other node. */
@@ -19,7 +21,6 @@ class Node {
   readonly orders: Orders[] = []
   readonly #machine: Orchestrator
   readonly #other: string
-  isPeerSuspended = true
   hasProcess = true
   #nowMs = 0
 
@@ -27,7 +28,7 @@ class Node {
     const service = serviceOf('db', 1, { mounts: [mount] })
     const row = taskOf('db.1@n1', 'running', { template: templateOf(service), container: 'c', isHidden: node === 'n2' })
     this.#other = node === 'n1' ? 'n2' : 'n1'
-    this.facts.nodes.set('n1', nodeOf('n1', node === 'n1' ? { isSuspended: true } : { isAlive: false }))
+    this.facts.nodes.set('n1', nodeOf('n1', node === 'n1' ? { isSuspended: true } : SUSPENDED_PEER))
     this.facts.nodes.set('n2', nodeOf('n2'))
     this.facts.services.set('db', service)
     this.facts.tasks.set('n1/old', { ...row, id: 'old' })
@@ -39,8 +40,14 @@ class Node {
     this.run()
   }
 
-  get starts(): number {
-    return this.orders.flatMap(({ starts }) => starts).length
+  /** Whether the replacement may get a process. */
+  get isStarted(): boolean {
+    return this.#machine.isReleased('new')
+  }
+
+  /** The last row that the node has written. */
+  get row(): ServiceTaskRow {
+    return JSON.parse(new TextDecoder().decode(this.orders.flatMap(({ writes }) => writes).at(-1)!.value!))
   }
 
   get stops(): string[] {
@@ -58,51 +65,59 @@ class Node {
     this.run()
   }
 
-  run(): void {
+  run(...events: LocalEvent[]): this {
     const surroundings = { mayJudge: true, isFollowed: true, contact: () => null,
-      isSuspended: () => this.isPeerSuspended, mayHaveProcess: () => this.hasProcess }
+      mayHaveProcess: () => this.hasProcess }
     for (let n = 0; n < 20; n += 1) {
       this.#nowMs += 1000
-      this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, []))
+      this.orders.push(this.#machine.step({ nowMs: this.#nowMs, wallMs: this.#nowMs }, surroundings, events.splice(0)))
     }
+    return this
   }
 }
 
+const preparedReplacement = (): Node => new Node('n2').run({ type: 'prepared', task: 'new' })
+
 test('a replacement starts when the suspended node confirms that its writer has exited', t => {
-  const node = new Node('n2')
-  t.deepEqual([node.starts, node.sent], [0, ['stop']])
-  const { value } = node.orders.flatMap(({ writes }) => writes).at(-1)!
-  t.regex(new TextDecoder().decode(value!), /waiting for the task on n1 to exit/)
+  const node = preparedReplacement()
+  t.deepEqual([node.isStarted, node.sent], [false, ['stop']])
+  t.regex(node.row.error, /waiting for the task on n1 to exit/)
   node.receive('stopped', 'n3')
-  t.is(node.starts, 0)
+  t.false(node.isStarted)
   node.receive('stopped')
-  t.is(node.starts, 1)
+  t.true(node.isStarted)
+})
+
+test('a replacement stops no writer while it pulls its image, or if it cannot start', t => {
+  const node = new Node('n2')
+  t.deepEqual([node.orders.flatMap(({ starts }) => starts).map(({ isStandby }) => isStandby), node.sent], [[true], []])
+  node.run({ type: 'refused', task: 'new', error: 'no such image', isForGood: true })
+  t.deepEqual(node.sent, [])
 })
 
 test('a replacement starts when the suspended node goes down', t => {
-  const node = new Node('n2')
-  node.isPeerSuspended = false
+  const node = preparedReplacement()
+  node.facts.nodes.set('n1', nodeOf('n1', { isAlive: false }))
   node.run()
-  t.is(node.starts, 1)
+  t.true(node.isStarted)
 })
 
 test('a replacement waits for the last row of a node that recovers while its writer stops', t => {
-  const node = new Node('n2')
+  const node = preparedReplacement()
   const old = { ...node.facts.tasks.get('n1/old')!, isHidden: false, desired: 'shutdown' } as const
-  node.isPeerSuspended = false
   node.facts.nodes.set('n1', nodeOf('n1'))
   node.facts.tasks.set('n1/old', { ...old, state: 'draining' })
   node.run()
-  t.is(node.starts, 0)
+  t.false(node.isStarted)
   node.facts.tasks.set('n1/old', { ...old, state: 'shutdown' })
   node.run()
-  t.is(node.starts, 1)
+  t.true(node.isStarted)
 })
 
 test('a task that writes to no shared volume is replaced without a request', t => {
   for (const change of [{ readOnly: true }, { driverOptions: { type: 'tmpfs', device: 'tmpfs' } }]) {
     const node = new Node('n2', { ...SHARED, ...change })
-    t.deepEqual([node.starts, node.sent], [1, []])
+    t.deepEqual([node.isStarted, node.sent], [true, []])
   }
 })
 

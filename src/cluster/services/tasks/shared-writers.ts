@@ -1,8 +1,9 @@
 // Keeps the replacement for a task on a suspended node from writing to a shared volume while that task does.
 //
 // A node whose disk has failed counts as down, but runs its tasks and can still exchange messages. It cannot publish that a
-// task has ended. So the replacement, once it has everything else, asks that node to stop the slot, and starts when the node
-// confirms that the slot has no process there. A task that no other node can replace is never asked to stop.
+// task has ended. So the replacement asks that node to stop the slot, and starts when the node confirms that the slot has no
+// process there. That node could not restart the task, so the replacement is a standby task: it asks only once it has its
+// image, secrets and mounts.
 import type { TaskFact } from '../facts.ts'
 import type { Word } from '../orders.ts'
 import { SLOT_TAKEN } from '../placement/claims.ts'
@@ -90,10 +91,9 @@ export class SharedWriters {
 
   #awaitedNodes(step: Step, own: OwnTask, plan: SlotPlan): string[] {
     const round = this.#rounds.get(own)
-    const suspended = plan.lost.filter(task => step.isSuspended?.(task.node) === true && writesShared(step, plan, task))
     // A node that recovers meanwhile shows the end of its task in a row.
     const recovered = [...plan.leaving, ...plan.losers].filter(({ node }) => round?.asked.has(node) === true)
-    return [...new Set([...suspended, ...recovered].map(({ node }) => node))]
+    return [...new Set([...suspendedWriters(step, plan), ...recovered].map(({ node }) => node))]
       .filter(node => round?.stopped.has(node) !== true)
   }
 
@@ -102,6 +102,13 @@ export class SharedWriters {
     // A request waits for the claim to be on disk. The confirmation relies on no row.
     this.#outbox.push({ to, octets, ...kind === 'stopped' && { skipsDisk: true } })
   }
+}
+
+/** The tasks of a slot that may write to a shared volume on a suspended node. */
+export function suspendedWriters(step: Step, plan: SlotPlan): TaskFact[] {
+  return plan.lost.filter(task =>
+    step.facts.nodes.get(task.node)?.hasDiskFault === true && writesShared(step, plan, task)
+  )
 }
 
 function writesShared({ facts }: Step, { service, slot }: SlotPlan, { node }: TaskFact): boolean {

@@ -195,7 +195,6 @@ export class ServiceAgent {
       occupantOf: (service, slot) => !this.#isRecovered ? ''
         : (occupants ??= this.#occupants()).get(slotKey(service, slot)) ?? null,
       mayHaveProcess: (service, slot) => this.#mayHaveProcess(service, slot),
-      isSuspended: id => link.records.suspended.has(id) && link.records.nodes.get(id)?.hidden === false,
       lackOf(network, key) {
         if (!lacks.has(network)) lacks.set(network, link.records.leaseBook.lacksOf(network, clock.wallMs(), restMs))
         return lacks.get(network)!.get(key) ?? null

@@ -200,6 +200,7 @@ export class ClusterRecords extends KindMaps {
       address: node.meshAddress ?? node.address,
       ...this.restarting.has(id) && { isRestarting: true },
       ...isAlive && this.suspended.has(id) && { isSuspended: true },
+      ...!node.hidden && this.#suspendedPeers.has(id) && { hasDiskFault: true },
     }
   }
 
