@@ -72,6 +72,12 @@ export class Majority {
     return this.#nodes.length <= 2 || this.isSeen
   }
 
+  /** Whether the cluster has one other node, which is suspended while this one works. That rules out a partition. */
+  get isPartnerSuspended(): boolean {
+    return this.#nodes.length === 2
+      && this.#nodes.every(node => node.id === this.#self ? isRunning(node) : node.hasDiskFault === true)
+  }
+
   /**
    * A majority has been here without a pause: a node that returns from a partition hears some nodes before it learns that
    * the others live too. In a large cluster only some send it keepalives, and a majority of those must be here as well.

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { ClusterFacts } from '../facts.ts'
+import { ClusterFacts, type NodeFact } from '../facts.ts'
 import type { LocalEvent, Orders } from '../orders.ts'
 import type { ServiceTaskRow } from '../rows.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
@@ -24,11 +24,11 @@ class Node {
   hasProcess = true
   #nowMs = 0
 
-  constructor(node: 'n1' | 'n2', mount = SHARED) {
+  constructor(node: 'n1' | 'n2', mount = SHARED, peer: Partial<NodeFact> = SUSPENDED_PEER) {
     const service = serviceOf('db', 1, { mounts: [mount] })
     const row = taskOf('db.1@n1', 'running', { template: templateOf(service), container: 'c', isHidden: node === 'n2' })
     this.#other = node === 'n1' ? 'n2' : 'n1'
-    this.facts.nodes.set('n1', nodeOf('n1', node === 'n1' ? { isSuspended: true } : SUSPENDED_PEER))
+    this.facts.nodes.set('n1', nodeOf('n1', node === 'n1' ? { isSuspended: true } : peer))
     this.facts.nodes.set('n2', nodeOf('n2'))
     this.facts.services.set('db', service)
     this.facts.tasks.set('n1/old', { ...row, id: 'old' })
@@ -137,4 +137,10 @@ test('a node whose disk works again ignores the request', t => {
   node.hasProcess = false
   node.receive('stop')
   t.deepEqual([node.stops, node.sent], [[], []])
+})
+
+// Otherwise the outdated row of n1 wins the slot when its daemon restarts, and the replacement is stopped.
+test('of two nodes, a replacement outranks the task of a suspended node, but not that of a silent one', t => {
+  t.is(new Node('n2').row.term, 1)
+  t.is(new Node('n2', SHARED, { isAlive: false }).row.term, 0)
 })

@@ -1,7 +1,7 @@
 // The term of a claim counts how often a majority has reassigned the slot. When a partition heals, the higher term
 // keeps the slot. This node raises the term of its own task while nodes that may run a task in the same slot are
 // missing, and only after it has heard from most of the cluster since. A task that a minority starts keeps the old
-// term, and yields to the task that ran all along.
+// term, and yields to the task that ran all along. Of two nodes, one needs no majority while the other is suspended.
 import { compareAge } from '../placement/claims.ts'
 import type { TaskFact } from '../facts.ts'
 import type { Majority } from '../placement/majority.ts'
@@ -86,6 +86,7 @@ export class Terms {
     inherit(task, plan)
     const term = this.#terms.get(task)!
     const rivals = rivalsOf(task, plan)
+    if (rivals.length > 0 && majority.isPartnerSuspended) task.raiseTerm(Math.max(...rivals.map(one => one.term)) + 1)
     // The task was adopted after a restart, and no node is missing.
     if (term.isApart && term.trialMs === null && !majority.isAnyMissing) term.isApart = false
     const isOpen = rivals.length > 0 || term.isApart
