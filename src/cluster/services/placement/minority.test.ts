@@ -62,3 +62,20 @@ test('waiting slots reserve nothing that a restart needs', t => {
   const services = [serviceOf('api', 1, task), serviceOf('web', 1, task)]
   t.is(nodeFor([taskOf('web.1@n1', 'failed', RAN)], { nodes, services }), 'n1')
 })
+
+test('a slot that waits for a suspended node advises a repair, and nothing that gives up data', t => {
+  const suspended = (id: string): NodeFact => down(id, { hasDiskFault: true })
+  const reasonOf = (service: ServiceFact, nodes: NodeFact[]): string => {
+    const tasks = [taskOf('web.1@n2', 'running', { ...RAN, template: templateOf(service), isHidden: true })]
+    return decide({ nodes, services: [service], rollouts: new Map(), tasks, onPartition: 'majority' }).get('web')![0]!
+      .reason
+  }
+  const nodes = [up('n1'), suspended('n2'), up('n3')]
+  const advice = 'n2, whose disk does not work; repair the disk, or shut that node down'
+  t.is(reasonOf(serviceOf('web', 1, { mounts: [{ type: 'volume', source: 'data', target: '/mnt' }] }), nodes),
+    `volume "data" is on ${advice}`)
+  t.is(reasonOf(serviceOf('web', 1, { onNodeLoss: 'wait' }), nodes), `its task may still run on ${advice}`)
+  t.is(reasonOf(WEB, [up('n1'), suspended('n2'), down('n3')]),
+    'only 1 of 3 nodes can take on work, so the slot may be running elsewhere; repair the disk of n2')
+  t.regex(reasonOf(WEB, [up('n1'), suspended('n2'), down('n3'), down('n4')]), /reconnect/)
+})

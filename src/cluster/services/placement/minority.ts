@@ -21,6 +21,11 @@ export function needsMajority(onPartition: PartitionRule | undefined, nodes: Rea
 export function minorityReason(nodes: ReadonlyMap<string, NodeFact>, volumesOn: VolumesOn): string | null {
   const down = [...nodes.values()].filter(({ isAlive }) => !isAlive)
   if (down.length * 2 < nodes.size) return null
+  const suspended = down.filter(({ hasDiskFault }) => hasDiskFault).map(({ name }) => name).sort()
+  if ((down.length - suspended.length) * 2 < nodes.size) {
+    return `only ${nodes.size - down.length} of ${nodes.size} nodes can take on work, so the slot may be running `
+      + `elsewhere; repair the disk of ${shortList(suspended)}`
+  }
   return `only ${nodes.size - down.length} of ${nodes.size} nodes ${nodes.size - down.length === 1 ? 'is' : 'are'} `
     + `reachable, so the slot may be running elsewhere; ${removalWarning(down, volumesOn)}`
     + `reconnect ${shortList(down.map(({ name }) => name).sort())}, `

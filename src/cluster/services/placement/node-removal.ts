@@ -30,6 +30,10 @@ export function removalAdvice(node: Named, volumesOn: VolumesOn, argument: strin
     + `\`tapmesh node rm ${argument}\``
 }
 
+/** For a node that is suspended. Its tasks may be serving, so nothing advises giving them up. */
+export const suspendedText = (name: string): string =>
+  `${name}, whose disk does not work; repair the disk, or shut that node down`
+
 /** How a command refers to a node: by its ID if another node, such as its replacement, has the same name. */
 export function nodeArgument(node: Named, nodes: Iterable<Named>): string {
   for (const { id, name } of nodes) if (name === node.name && id !== node.id) return node.id

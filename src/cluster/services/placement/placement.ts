@@ -6,7 +6,7 @@ import { plural } from '../../../base/text.ts'
 import type { BlockedServices } from './blocked.ts'
 import { fits, lackOf, meetsAll, shownConstraint, unmetBy } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
-import { nodeArgument, removalWarning, type VolumesOn } from './node-removal.ts'
+import { nodeArgument, removalWarning, suspendedText, type VolumesOn } from './node-removal.ts'
 import { type HostPort, PortClaims } from '../spec/port-claims.ts'
 import { isLive } from '../slots.ts'
 import { Spread } from './spread.ts'
@@ -108,6 +108,7 @@ export class Placement {
     const { availability, id: home, isAlive, name } = node
     const misfit = misfitOf(service, node)
     if (misfit === null && node.isRestarting === true) return this.waitFor(home)!
+    if (node.hasDiskFault === true) return { node: null, reason: `volume "${volume}" is on ${suspendedText(name)}` }
     const why = !isAlive ? 'which is down' : misfit ?? (availability !== 'active' ? `whose availability is "${availability}"`
       : !this.#hasPorts(service.id, home) ? 'where its host-mode port is already in use'
         : this.#isFull(service, home) ? 'which has the maximum number of replicas'
