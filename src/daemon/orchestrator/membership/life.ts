@@ -87,6 +87,8 @@ export class ClusterLife implements ClusterLink {
   readonly #conflicts: ConflictResolver
   /** Changes that the packet path does not have yet. */
   readonly #pending: Change[] = []
+  /** By node ID, this one included: when its last suspension ended. */
+  readonly #resumedMs = new Map<string, number>()
   /** The addresses in this node's row. */
   #published: RowAddresses | undefined
   /** The second address in this node's row. */
@@ -103,6 +105,7 @@ export class ClusterLife implements ClusterLink {
     this.#host = host
     this.own = own
     this.records.setFamily(own.family)
+    this.records.suspended.watch((id, after) => { if (after === undefined) this.#resumedMs.set(id, clock.nowMs()) })
     this.#conflicts = new ConflictResolver(host, this)
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
@@ -404,8 +407,12 @@ export class ClusterLife implements ClusterLink {
     this.node.onMessage(tag, (from, bytes) => handler(from.id, bytes))
   }
 
+  /** A suspension of either node counts as a gap: disks that have stalled together recover some seconds apart. */
   contact(nodeId: string): Contact | null {
-    return contactOf(this.node.mesh, this.records.nodes.get(nodeId)?.name ?? '')
+    const contact = contactOf(this.node.mesh, this.records.nodes.get(nodeId)?.name ?? '')
+    if (contact === null || this.#resumedMs.size === 0) return contact
+    const resumed = [nodeId, this.nodeId].map(id => this.#resumedMs.get(id) ?? -Infinity)
+    return { ...contact, steadySinceMs: Math.max(contact.steadySinceMs, ...resumed) }
   }
 
   get lag(): LagState {

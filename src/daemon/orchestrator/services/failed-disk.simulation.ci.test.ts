@@ -19,9 +19,7 @@ type Case = Readonly<{
 }>
 
 /** Returns the nodes with a process of the service, each time that has changed, up to the repair and after it. */
-async function writersIn(
-  { crashed = 'other', fault, isExternal = false, options = '', partitionRule = 'majority', seconds = 60 }: Case,
-): Promise<string[]> {
+async function writersAfter(steps: readonly string[]): Promise<string[]> {
   const seen: string[] = []
   class Writers {
     readonly #cluster: DiskCluster
@@ -50,10 +48,18 @@ async function writersIn(
       if (nodes !== '' && nodes !== seen.findLast(one => one !== 'repair')) seen.push(nodes)
     }
   }
+  const { transcript, violation } = await runHistory({ Cluster: DiskCluster, checkers: [Writers] }, 1, () => steps)
+  if (violation !== null) throw new Error(`${violation}\n${transcript.join('\n')}`)
+  return seen
+}
+
+function writersIn(
+  { crashed = 'other', fault, isExternal = false, options = '', partitionRule = 'majority', seconds = 60 }: Case,
+): Promise<string[]> {
   const creations = ['node2', 'node3'].map(node =>
     `${node}: volume create ${NFS.replaceAll(/,?volume-opt=/g, ' -o ').trim()} data`
   )
-  const steps = stepsIn(`
+  return writersAfter(stepsIn(`
     node2: !join manager
     node3: !join manager
     node1: !settle
@@ -69,10 +75,7 @@ async function writersIn(
     node3: !crash-task ${crashed}
     node1: !wait ${seconds}
     node3: !repair-disk
-    node1: !wait 30`)
-  const { transcript, violation } = await runHistory({ Cluster: DiskCluster, checkers: [Writers] }, 1, () => steps)
-  if (violation !== null) throw new Error(`${violation}\n${transcript.join('\n')}`)
-  return seen
+    node1: !wait 30`))
 }
 
 const REPLACED = ['node3', 'node2', 'repair']
@@ -100,3 +103,24 @@ for (const options of ['--on-node-loss wait ', '--constraint node.hostname==node
     t.deepEqual(await writersIn({ fault: 'hang', options }), ['node3', 'repair'])
   })
 }
+
+test.serial('after all disks have hung, the writer stays on a node that recovers some seconds later', async t => {
+  const nodes = ['node1', 'node2', 'node3']
+  const seen = await writersAfter(stepsIn(`
+    node2: !join manager
+    node3: !join manager
+    node1: !settle
+    node1: service create -d --name other --mode global -- sleep 600
+    node1: service create -d --name db --mount src=data,dst=/mnt,${NFS} --constraint node.hostname==node3 -- sleep 600
+    node1: !wait 6
+    node1: service update -d --constraint-rm node.hostname==node3 db
+    node1: !wait 6
+    ${nodes.map(node => `${node}: !break-disk hang\n${node}: !crash-task other`).join('\n')}
+    node1: !wait 30
+    node1: !repair-disk
+    node2: !repair-disk
+    node1: !wait 3
+    node3: !repair-disk
+    node1: !wait 20`))
+  t.deepEqual(seen.filter(one => one !== 'repair'), ['node3'])
+})
