@@ -3,7 +3,7 @@ import { accessSync, closeSync, constants, fsyncSync, openSync, readFileSync, rm
 import { dirname } from 'node:path'
 import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { replaceWith } from '../../base/atomic-files.ts'
-import { saveWith, syncDescriptor, syncPath } from '../../base/durable-files.ts'
+import { checkWritable, saveWith, syncDescriptor, syncPath } from '../../base/durable-files.ts'
 import { ConfigError, TapmeshError } from '../../base/errors.ts'
 import { errnoName, isThere, StorageError, unwritable } from '../../base/storage-error.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
@@ -204,7 +204,9 @@ export class Database {
       return new ConfigError(`the store ${path} is in use by another process; is another daemon running?`,
         { path }, error)
     }
-    if (DAMAGED.includes(code) || errcode === SQLITE_IOERR_SHORT_READ) return this.corrupt(message, error)
+    if (DAMAGED.includes(code) || errcode === SQLITE_IOERR_SHORT_READ) {
+      return hasIoErrors(dirname(path)) ? unwritable(path, error, 'EIO') : this.corrupt(message, error)
+    }
     const refused = errnoName(error) ?? (REFUSED[code] === undefined ? null : refusalOf(path) ?? REFUSED[code])
     return refused === null ? otherwise(message) : unwritable(path, error, refused)
   }
@@ -267,6 +269,16 @@ function create(path: string, { applicationId, schema }: DatabaseKind, synchrono
       PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${FORMAT}; COMMIT; PRAGMA journal_mode = WAL`)
   } finally {
     sqlite.close()
+  }
+}
+
+/** SQLite reports a read that fails with EIO as a damaged file, although the file may be intact. */
+function hasIoErrors(directory: string): boolean {
+  try {
+    checkWritable(directory)
+    return false
+  } catch (error) {
+    return errnoName(error) === 'EIO'
   }
 }
 
