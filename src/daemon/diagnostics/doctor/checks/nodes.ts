@@ -4,6 +4,7 @@ import { familyOf, parseHostPort } from '../../../../base/ip.ts'
 import { formatMeshAddress, hostOf, MESH_PORT } from '../../../../cluster/mesh/address.ts'
 import { needsMajority, shortList } from '../../../../cluster/services/placement/minority.ts'
 import { nodeArgument, removalWarning } from '../../../../cluster/services/placement/node-removal.ts'
+import type { NodeView } from '../../../orchestrator/membership/views.ts'
 import { meshAddressFor } from '../../../store/records/addresses.ts'
 import { lacksMajority } from '../../../store/records/majority.ts'
 import { type Check, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, NAME_IN_USE,
@@ -75,7 +76,7 @@ export const nodes: Check = {
     const unheard = asked.filter(({ status }) => status !== 'Restarting')
     const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
     const gone = unheard.filter(({ id }) => !running.has(id))
-    const minority = !isMinority ? [] : [minorityProblem(unheard.map(({ name }) => name), all.length,
+    const minority = !isMinority ? [] : [minorityProblem(unheard, all.length,
       gone.length * 2 < all.length ? null : removalWarning(gone, records.facts.volumesOn))]
     // A node that is stalled, or gets no gossip, regards managers as down although they are running.
     const note = lacksMajority(records) && !isManagerUp ? `\n${WITHOUT_MAJORITY}` : ''
@@ -91,12 +92,14 @@ function silentPeers(cluster: DoctorParts['cluster']): ReadonlySet<string | null
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
 
 /** @param warning null: enough daemons are running, so no node needs to be removed */
-function minorityProblem(unheard: readonly string[], total: number, warning: string | null): Problem {
-  const reconnect = `reconnect ${shortList(unheard.toSorted())}`
+function minorityProblem(unheard: readonly NodeView[], total: number, warning: string | null): Problem {
+  const steps = Map.groupBy(unheard, ({ diskFault }) => diskFault === undefined ? 'reconnect' : 'repair the disk of')
+  const mend = [...steps].map(([step, all]) => `${step} ${shortList(all.map(({ name }) => name).sort())}`).sort()
+    .join(' and ')
   return {
     text: `this node has no majority of nodes (${total - unheard.length} of ${total}): it restarts its own service tasks, `
       + 'but starts no others',
-    mend: warning === null ? reconnect : `${warning}${reconnect}, or remove nodes that are gone for good: tapmesh node rm NODE`,
+    mend: warning === null ? mend : `${warning}${mend}, or remove nodes that are gone for good: tapmesh node rm NODE`,
   }
 }
 
