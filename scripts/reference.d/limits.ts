@@ -6,6 +6,7 @@ import { DNS_LIMITS } from './limits/dns.ts'
 import { HOST_LIMITS } from './limits/host.ts'
 import { SERVICES_LIMITS } from './limits/services.ts'
 import { TASKS_LIMITS } from './limits/tasks.ts'
+import { TESTED_SIZES } from './limits/tested-sizes.ts'
 import { page, table } from './markdown.ts'
 
 const SECTIONS = {
@@ -20,7 +21,8 @@ const SECTIONS = {
 
 export function limitsPage(): string {
   return page('Limits', 'scripts/reference.d/limits/', [
-    'These are the limits that the code enforces, not tested capacities. "Error" means that the command fails and\n'
+    ...TESTED_SIZES,
+    'The rest of this page lists the limits that the code enforces. "Error" means that the command fails and\n'
       + 'reports the cause. See also [settings](settings.md), [counters](counters.md) and '
       + '[drop reasons](drop-reasons.md).',
     ...Object.entries(SECTIONS).flatMap(([title, limits]) =>
