@@ -26,6 +26,13 @@ test('tasks that cannot be repaired or restarted are reported once for each caus
   ]), ['task a, like 1 more, cannot be repaired: no TAP', 'task c is down until its next restart: no volume'])
 })
 
+test('a paused service task is reported, because it counts as running and still gets connections', async t => {
+  const paused = { ...RUNNING, paused: true, service: { service: 's' } }
+  t.deepEqual(await findings([paused, { ...paused, name: 'web.2' }, { ...paused, name: 'standalone', service: null }]),
+    ['service task web.1, like 1 more, is paused: it counts as running, and connections to it hang'])
+  t.deepEqual(await findings([{ ...paused, state: 'stopping' }]), [])
+})
+
 test('a service task that should listen on a published port by now, and does not, is reported', async t => {
   // This process stands for the task. Nothing listens on port 1.
   const spec = { name: 'web', ports: [{ protocol: 'tcp', target: 1 }] }

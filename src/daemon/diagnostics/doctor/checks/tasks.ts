@@ -1,4 +1,4 @@
-// Tasks of this node that count as running, but have no process, no network or no listener.
+// Tasks of this node that count as running, but are paused, or have no process, no network or no listener.
 import { plural } from '../../../../base/text.ts'
 import { until } from '../../../../base/until.ts'
 import { shortList } from '../../../../cluster/services/placement/minority.ts'
@@ -25,7 +25,8 @@ export const tasks: Check = {
   ...described(NAME),
   run: async (parts, signal) =>
     findingsOf(NAME, parts,
-      [...await deadTasks(parts, signal), ...brokenTasks(parts), ...strandedGuests(parts), ...deafTasks(parts)]),
+      [...await deadTasks(parts, signal), ...brokenTasks(parts), ...strandedGuests(parts), ...pausedTasks(parts),
+        ...deafTasks(parts)]),
 }
 
 async function deadTasks(parts: Parts, signal: AbortSignal): Promise<Problem[]> {
@@ -66,6 +67,19 @@ function brokenTasks({ state }: Parts): Problem[] {
     text: `task ${same[0]!.name}${same.length > 1 ? `, like ${same.length - 1} more,` : ''} ${cause}`,
     mend: 'fix the cause, or replace the task; the daemon keeps retrying',
   }))
+}
+
+/** As in Docker, a paused task keeps its slot, its health status and its share of the connections. */
+function pausedTasks({ state }: Parts): Problem[] {
+  const names = state.tasks.list().filter(task => task.service !== null && phaseOf(task) === 'paused')
+    .map(({ name }) => name).sort()
+  if (names.length === 0) return []
+  const others = names.length > 1 ? `, like ${names.length - 1} more,` : ''
+  return [{
+    severity: 'warning',
+    text: `service task ${names[0]}${others} is paused: it counts as running, and connections to it hang`,
+    mend: `docker unpause ${names[0]}`,
+  }]
 }
 
 /** Service tasks that get the connections to published TCP ports, and refuse them all. */
