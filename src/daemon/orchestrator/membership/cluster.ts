@@ -4,10 +4,11 @@
 import { rmSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../../../base/clock.ts'
+import { checkWritable } from '../../../base/durable-files.ts'
 import { ConflictError, messageOf, NotManagerError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { isThere } from '../../../base/storage-error.ts'
+import { isThere, unwritable } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { isSteppingDown, pendingRole } from '../../../cluster/identity/roles.ts'
 import { formatMeshAddress, shellWordOf } from '../../../cluster/mesh/address.ts'
@@ -214,6 +215,7 @@ export class Cluster {
         throw new UsageError('this node is not part of a cluster, so it needs a join token; specify either --token or '
           + '--token-file; to get a token, run `tapmesh join-token worker` on a manager')
       }
+      checkCanSaveIdentity(this.#stateDirectory)
       const { ingressNotices, joinCluster, targetsOf } = await import('./join.ts')
       const { goBack, notices, own } = await chooseAddresses(this.#host, spec, targetsOf(spec.seeds))
       return this.#becomeOr(goBack, async () => {
@@ -630,6 +632,15 @@ function lastCluster(life: ClusterLife, end: LastCluster['end'], by: string | nu
 /** What this node has only as a member of its cluster goes. */
 async function release({ leavers }: ClusterHost): Promise<void> {
   for (const leave of leavers) await leave()
+}
+
+/** A manager reserves the name of a node that it admits, so a join that fails later also delays the next attempt. */
+function checkCanSaveIdentity(stateDirectory: string): void {
+  try {
+    checkWritable(stateDirectory)
+  } catch (error) {
+    throw unwritable(`${stateDirectory}/identity`, error)
+  }
 }
 
 /** The tables on disk. */

@@ -53,6 +53,18 @@ test('an init that fails leaves no membership, and the previous address', async 
   t.deepEqual([readdirSync(directory), state.link, calls.at(-1)], [['has-peers'], null, 'restore address'])
 })
 
+test('a disk that refuses writes is named by init, and by join before a manager reserves the name', async t => {
+  const { directory, newCluster } = hostOf(t)
+  const cluster = newCluster()
+  // A directory in the place of a temporary file makes its write fail.
+  const refusal = { code: 'TM_STORE', message: new RegExp(`^cannot write ${directory}/`) }
+  mkdirSync(`${directory}/has-peers.new`)
+  await t.throwsAsync(cluster.init(INIT), refusal)
+  mkdirSync(`${directory}/.probe`)
+  await t.throwsAsync(cluster.join({ seeds: [], token: 'never sent' }), refusal)
+  t.false(cluster.isMember)
+})
+
 test('a start replaces lost keys and an expired certificate, and one that fails keeps the identity', async t => {
   const { clock, cluster, directory, logged, newCluster, state } = await startMember(t)
   await cluster.stop()

@@ -3,6 +3,7 @@
 import { rmSync } from 'node:fs'
 import { saveFile } from '../../../base/durable-files.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
+import { unwritable } from '../../../base/storage-error.ts'
 import { ownerOfKey } from '../../../cluster/tables/rows.ts'
 import type { Disk } from '../disk.ts'
 import { TABLE_NODE } from '../records/shapes.ts'
@@ -35,8 +36,13 @@ export function readMarker(directory: string, nodeId: string): Marker | undefine
   return MARKERS.find(marker => text === textOf(nodeId, marker))
 }
 
-export function writeMarker(directory: string, nodeId: string, marker: Marker): Promise<void> {
-  return saveFile(directory, { name: MARKER_FILE, text: textOf(nodeId, marker), mode: 0o600 })
+/** @throws StorageError */
+export async function writeMarker(directory: string, nodeId: string, marker: Marker): Promise<void> {
+  try {
+    await saveFile(directory, { name: MARKER_FILE, text: textOf(nodeId, marker), mode: 0o600 })
+  } catch (error) {
+    throw unwritable(`${directory}/${MARKER_FILE}`, error)
+  }
 }
 
 export class History {
