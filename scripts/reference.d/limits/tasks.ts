@@ -96,7 +96,7 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Time to unpack an image archive', duration(PULL_MS_MAX), ERROR],
   ['Time to measure volumes or writable layers', duration(MEASURE_MS_MAX), 'Error; a prune continues, and reports 0 bytes.'],
   ['Time to delete removed volumes or layers', duration(REMOVE_MS_MAX), 'One retry, then a warning; the next start tries again.'],
-  ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
+  ['Time to mount a volume, or for a bind source to respond', duration(MOUNT_MS_MAX), 'The task is rejected.'],
   ["A task's placeholders; its templated secrets and configs",
     `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],
   ['Volumes that an image declares', count(IMAGE_VOLUMES_MAX), ERROR],

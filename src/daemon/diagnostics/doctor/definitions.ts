@@ -126,7 +126,8 @@ export const DOCTOR_CHECKS = [
   { id: 'tasks', severity: 'error', scope: 'node', title: 'running tasks have their process and their network',
     description: 'Reports service tasks that count as running although their process is gone, tasks whose interfaces '
       + 'cannot be repaired, and tasks with `--network container:NAME` that have lost the network of their owner; '
-      + 'warns of a service task that is paused, or listens on none of its published ports.' },
+      + 'warns of a bind source that does not respond, and of a service task that is paused or listens on none of its '
+      + 'published ports.' },
   { id: 'volumes', severity: 'warning', scope: 'cluster', title: 'no node has an older copy of a volume in use',
     isAboutServices: true,
     description: 'Reports a service that uses a volume on one node while another node has an older copy, which a '

@@ -2,7 +2,7 @@
 // that the task's file system has at their target; that may take long, so it is done beforehand.
 import { statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
-import { UsageError } from '../../../base/errors.ts'
+import { AbsentError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { firstNames, pathExists } from '../../../base/read-file.ts'
 import { StorageError } from '../../../base/storage-error.ts'
@@ -10,8 +10,10 @@ import { DOCKER_VOLUMES, dockerApiOf, isDockerSocketMount } from '../../../clust
 import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
 import type { MountedVolume } from '../volumes/mounted.ts'
+import { MOUNT_MS_MAX } from '../volumes/store.ts'
 import type { TaskSpec } from './views.ts'
 import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
+import { bindSourcesOf, findHungSource } from './bind-sources.ts'
 import { checkDevices } from './devices.ts'
 import { dockerAccessOf, engineSocketAt } from './docker-socket.ts'
 import { hidesEngineSocket, inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
@@ -44,6 +46,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   const held: MountedVolume[] = []
   const release = volumes.reserve(mounts)
   try {
+    await checkSourcesRespond(mounts, node)
     for (const mount of mounts) {
       if (socket !== null && lacksDockerVolumes(mount)) Object.assign(mount, { source: volumes.store.directory() })
       if (mount.type === 'bind' && (socket === null || !isDockerSocketMount(mount))) checkSource(mount, node)
@@ -84,6 +87,14 @@ function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
 /** The volumes of tapmesh have the same layout, NAME/_data, and can take their place. */
 function lacksDockerVolumes({ source = '', type }: TaskMount): boolean {
   return type === 'bind' && cleanPath(source) === DOCKER_VOLUMES && !pathExists(DOCKER_VOLUMES)
+}
+
+/** The other checks would block the daemon. */
+async function checkSourcesRespond(mounts: readonly TaskMount[], node: string): Promise<void> {
+  const source = await findHungSource(bindSourcesOf(mounts), MOUNT_MS_MAX)
+  if (source === null) return
+  throw new AbsentError(`bind source path ${source} on ${node} has not responded for ${MOUNT_MS_MAX / 1000} seconds; `
+    + 'check the server of its file system', { source })
 }
 
 function checkSource(mount: TaskMount, node: string): void {

@@ -7,7 +7,7 @@ const { signal } = new AbortController()
 const clock = { wallMs: () => 100_000 }
 const config = { node: { name: 'node1' } }
 const RUNNING = { name: 'web.1', complete: true, state: 'running', command: ['app'], error: null, pid: process.pid,
-  pidStart: processStart(process.pid) }
+  pidStart: processStart(process.pid), mounts: [] }
 
 async function findings(records: readonly object[], link: object | null = null): Promise<string[]> {
   const state = { link, tasks: { list: () => records, get: () => records[0] } }

@@ -1,19 +1,21 @@
-// Tasks of this node that count as running, but are paused, or have no process, no network or no listener.
+// Tasks of this node that count as running, but are paused, or have no process, network, storage or listener.
 import { plural } from '../../../../base/text.ts'
 import { until } from '../../../../base/until.ts'
 import { shortList } from '../../../../cluster/services/placement/minority.ts'
 import { isProcess } from '../../../../kernel/process/processes.ts'
 import { openPorts } from '../../../../kernel/socket/port-holders.ts'
+import { bindSourcesOf, findHungSource } from '../../../runtime/tasks/bind-sources.ts'
 import { namedByGuest } from '../../../store/network-owner.ts'
 import { tasksOf } from '../../../store/records/facts.ts'
 import type { TaskRecord } from '../../../store/state.ts'
-import { isAttached, phaseOf } from '../../../store/task-phase.ts'
+import { hasEnded, isAttached, phaseOf } from '../../../store/task-phase.ts'
 import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'tasks'
 /** The row of a task follows the exit of its process. */
 const RECHECK = { pollMs: 200, timeoutMs: 5000 }
 const NAMES_MAX = 3
+const SOURCE_TIMEOUT_MS = 3000
 /** A task without a health check has been waited for already when it counts as running. */
 const LISTEN_MS = 15_000
 /** Listing the sockets of a task takes milliseconds, so one task of each service is examined, of at most this many. */
@@ -23,10 +25,29 @@ type Parts = Pick<DoctorParts, 'clock' | 'state'>
 
 export const tasks: Check = {
   ...described(NAME),
-  run: async (parts, signal) =>
-    findingsOf(NAME, parts,
-      [...await deadTasks(parts, signal), ...brokenTasks(parts), ...strandedGuests(parts), ...pausedTasks(parts),
-        ...deafTasks(parts)]),
+  run: async (parts, signal) => {
+    const [dead, blocked] = await Promise.all([deadTasks(parts, signal), blockedTasks(parts)])
+    return findingsOf(NAME, parts, [...dead, ...blocked, ...brokenTasks(parts), ...strandedGuests(parts),
+      ...pausedTasks(parts), ...deafTasks(parts)])
+  },
+}
+
+/** A bind source of these tasks that would block the daemon. */
+export function hungSourceOf(all: readonly TaskRecord[]): Promise<string | null> {
+  return findHungSource(all.flatMap(({ mounts }) => bindSourcesOf(mounts)), SOURCE_TIMEOUT_MS)
+}
+
+async function blockedTasks({ state }: Parts): Promise<Problem[]> {
+  const running = state.tasks.list().filter(task => !hasEnded(task))
+  const source = await hungSourceOf(running)
+  if (source === null) return []
+  const same = running.filter(({ mounts }) => bindSourcesOf(mounts).includes(source))
+  return [{
+    severity: 'warning',
+    text: `task ${same[0]!.name}${same.length > 1 ? `, like ${same.length - 1} more,` : ''} mounts ${source}, `
+      + `which has not responded for ${SOURCE_TIMEOUT_MS / 1000} s`,
+    mend: 'findmnt   # shows which file system contains that path; check its server',
+  }]
 }
 
 async function deadTasks(parts: Parts, signal: AbortSignal): Promise<Problem[]> {
