@@ -130,12 +130,21 @@ export class Reconciler {
     const { changes, egress, engines, state } = this.#parts
     egress.forgetTaskFaults()
     await changes.runInPass(this.#loop, () => engines.sweep())
+    await this.#retryUndos(signal)
     const tasks = state.tasks.list()
     const due = new Set(this.#isAllWanted ? tasks : this.#rota.take(tasks))
     this.#isAllWanted = false
     for (const task of new Set([...due, ...tasks.filter(({ routed }) => routed)])) {
       if (signal.aborted) return
       await changes.runInPass(this.#loop, () => this.#look(task, due.has(task)))
+    }
+  }
+
+  async #retryUndos(signal: AbortSignal): Promise<void> {
+    const { changes, state, tasks } = this.#parts
+    for (const task of state.tasks.list().filter(one => tasks.needsUndo(one))) {
+      if (signal.aborted) return
+      await changes.runInPass(this.#loop, () => tasks.retryUndo(task)).catch(error => this.#loop.fail(error))
     }
   }
 

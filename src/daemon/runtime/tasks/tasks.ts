@@ -65,6 +65,8 @@ export class Tasks {
   readonly #cgroups: TaskCgroups
   readonly #exits: ExitWatcher
   readonly #serviceStarts = new Turns(STARTS_AT_ONCE)
+  /** Tasks whose start could not be undone, with the reason why it failed. They keep their slots and addresses. */
+  readonly #failedUndos = new WeakMap<TaskRecord, string>()
   readonly health: HealthMonitor
   readonly images: Images
   readonly volumes: Volumes
@@ -214,6 +216,26 @@ export class Tasks {
 
   /** Undoes a start that has failed or was interrupted. A container keeps its files; any other task is removed. */
   async undoStart(task: TaskRecord, reason: string): Promise<void> {
+    this.#failedUndos.delete(task)
+    try {
+      await this.#undoStart(task, reason)
+    } catch (error) {
+      this.#failedUndos.set(task, reason)
+      throw error
+    }
+  }
+
+  needsUndo(task: TaskRecord): boolean {
+    return this.#failedUndos.has(task)
+  }
+
+  /** A change. It repeats an undoStart() that has failed. */
+  async retryUndo(task: TaskRecord): Promise<void> {
+    const reason = this.#failedUndos.get(task)
+    if (reason !== undefined) await this.undoStart(task, reason)
+  }
+
+  async #undoStart(task: TaskRecord, reason: string): Promise<void> {
     if (task.container === undefined) return this.discard(task)
     if (!this.#parts.state.tasks.has(task)) return
     await this.#detach(task)
@@ -222,6 +244,7 @@ export class Tasks {
   }
 
   async #launch(task: TaskRecord, spec: TaskSpec, check: (isLast?: true) => void = () => {}): Promise<Created> {
+    this.#failedUndos.delete(task) // it was that of an earlier run
     try {
       await this.#parts.state.disk.saved()
       check()
