@@ -78,7 +78,7 @@ const rows: [what: string, name: string, type: number, answer: string][] = [
     `both.1.${DIGITS}.Back.Net`],
   ['a VIP has no PTR, as with Docker', '2.4.0.10.in-addr.arpa', TYPE_PTR, NONE],
   ['nobody has the address', '200.4.0.10.in-addr.arpa', TYPE_PTR, NONE],
-  ['an address of a network that it is not on', '3.6.0.10.in-addr.arpa', TYPE_PTR, NONE],
+  ['an address of a network that it is not on', '3.6.0.10.in-addr.arpa', TYPE_PTR, 'forward'],
   ['no PTR, but another type', '3.4.0.10.in-addr.arpa', TYPE_A, EMPTY],
   ['the name server itself', '11.0.0.127.in-addr.arpa', TYPE_PTR, NONE],
   ['an address outside', '8.8.8.8.in-addr.arpa', TYPE_PTR, 'forward'],
@@ -98,8 +98,8 @@ const rows: [what: string, name: string, type: number, answer: string][] = [
   ['the root', '', TYPE_NS, 'forward'],
   ['the outside', 'example.com', TYPE_A, 'forward'],
   ['a name of a network that it is not on', 'hidden', TYPE_A, NONE],
-  ['the same, with the network', 'hidden.far', TYPE_A, NONE],
-  ['tasks of it', 'tasks.hidden.far', TYPE_A, NONE],
+  ['the same, with the network', 'hidden.far', TYPE_A, 'forward'],
+  ['tasks of it', 'tasks.hidden.far', TYPE_A, 'forward'],
   ['tasks of what is unknown', 'tasks.unknown', TYPE_A, NONE],
   ['a task that is gone', 'whoami.1.000000000000000000000000a', TYPE_A, NONE],
   ['in our network, or in a domain of the outside', 'go.demo', TYPE_A, 'forward below demo'],
@@ -142,6 +142,12 @@ test('an answer says step by step where it comes from', t => {
     'network Back.Net: "both" matches service both (VIP)',
     'resolved to 10.0.5.2',
   ])
+})
+
+test('the steps name a network that has the name, but not the task', t => {
+  const steps: string[] = []
+  answerName({ networks: [DEMO_NAMES], others: () => ALL }, { name: 'hidden', type: TYPE_A }, () => 0, step => steps.push(step))
+  t.true(steps.includes('"hidden" belongs to network far, which the task is not connected to'))
 })
 
 test('as in Swarm, the PTR record of a task of a service ignores its host name', t => {

@@ -1,6 +1,5 @@
-// What a task hears when it asks for a name. Names of the networks that it is on are answered here,
-// and so is that there is none; every other name is left to the name servers of the host. Whatever
-// could be a name of ours does not go there, so that nobody outside learns it.
+// Resolves a name for a task. The names of its own networks are resolved here, also while they have no address. All other
+// names, including those of other networks, are left to the host's name servers.
 import { isLinkLocal } from '../../base/ip.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { ipv4Of } from '../networks/dual-stack.ts'
@@ -11,7 +10,7 @@ import {
   TYPE_SRV,
 } from './message.ts'
 import {
-  address6Of, addresses6Of, aliasesOf, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt,
+  address6Of, addresses6Of, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt,
   servicesCalled, TASKS_PREFIX, tasksBehind,
 } from './names.ts'
 import { reversedPrefix } from './reverse.ts'
@@ -47,7 +46,7 @@ export type Asker = Readonly<{
   service?: string | undefined
   /** For their links. */
   endpoints?: readonly EndpointNames[]
-  /** All networks: names of those that it is not on are not its to know, nor the outside's. */
+  /** All networks. They only serve to explain why a name is unknown. */
   others: () => readonly NetworkNames[]
 }>
 
@@ -86,8 +85,12 @@ export function answerName(asker: Asker, question: Question, random: Random32,
     isOurs = true
     if (found.addresses.length > 0) return addresses(network, found, type, random, note)
   }
-  return isOurs ? nobody('the name exists but has no address', note, true)
-    : unknown(asker, question, note)
+  if (isOurs) return nobody('the name exists but has no address', note, true)
+  for (const { network: { id, index, name: network }, part } of places) {
+    const owner = index.reserved.ownerOf(id, part)
+    if (owner !== null) return nobody(`in network ${network}, "${part}" belongs to ${owner}, which is not running`, note, true)
+  }
+  return unknown(asker, question, note)
 }
 
 /** The first service that has this name on one of the asker's networks. */
@@ -107,18 +110,14 @@ function placesOf(networks: readonly NetworkNames[], name: string): [NetworkName
 
 /** A name that none of the asker's networks has. */
 function unknown({ networks, others }: Asker, { name, type }: Question, note?: Note): Verdict {
-  for (const [network, part] of placesOf(others(), name)) {
-    const found = networks.includes(network) ? null : lookUp(network, part)
-    if (found === null) continue
-    // A proxy often has a public name as an alias, which the tasks of other networks must still resolve.
-    if (name.includes('.') && found.tasks.some(task => aliasesOf(task).includes(name))) continue
-    return nobody(`"${part}" belongs to network ${network.name}, which the task is not connected to`, note,
-      true)
+  if (note !== undefined) {
+    const [network, part] = placesOf(others(), name).find(place => lookUp(...place) !== null) ?? []
+    if (network !== undefined) note(`"${part}" belongs to network ${network.name}, which the task is not connected to`)
   }
   const bare = name.replace(/^(_[^.]*\.)+/, '')
   const isSingle = name !== '' && !bare.includes('.')
   if (HOST_LABEL.test(name) && (type === TYPE_A || type === TYPE_AAAA)) {
-    note?.('not a cluster name')
+    note?.("not a name of the task's networks")
     return { kind: 'ours', rcode: 'NXDOMAIN', records: [], isKnown: false, isShort: true }
   }
   if (isSingle && !INFRASTRUCTURE_TYPES.includes(type)) {
@@ -130,7 +129,7 @@ function unknown({ networks, others }: Asker, { name, type }: Question, note?: N
   const network = networks.find(({ label }) => name.endsWith(`.${label}`))
   const below = network === undefined ? null : network.label.slice(
     network.label.lastIndexOf('.') + 1)
-  note?.('not a cluster name: '
+  note?.("not a name of the task's networks: "
     + `forwarding to the host's name servers${below === null ? '' : ` if the domain "${below}" exists upstream`}`)
   return { kind: 'forward', below }
 }
@@ -176,8 +175,8 @@ function loopback(name: string, type: number, note?: Note): Verdict | null {
   return yes(records)
 }
 
-/** PTR: whose address it is. Those of our networks, and of the task itself, are ours to tell. */
-function reverse({ networks, others }: Asker, name: string, type: number,
+/** PTR records for the addresses of the task's own networks, and for those that are local to it. */
+function reverse({ networks }: Asker, name: string, type: number,
   note?: Note): Verdict | null {
   const asked = reversedPrefix(name)
   if (asked === null) return null
@@ -186,7 +185,7 @@ function reverse({ networks, others }: Asker, name: string, type: number,
     prefixes.some(prefix => prefix.length <= asked.length && prefix.contains(address))
   const network = networks.find(covers)
   if (asked.size > 1n) {
-    if (network === undefined && !others().some(covers)) return null
+    if (network === undefined) return null
     // NXDOMAIN would deny every name below it: RFC 8020.
     note?.(`${asked} is part of a network, and not a whole address`)
     return yes([])
@@ -201,9 +200,8 @@ function reverse({ networks, others }: Asker, name: string, type: number,
   }
   // The link-local address of a task contains its IPv4 address.
   if (address.family === 6 && isLinkLocal(address)) return nobody(`${text} is a link-local address`, note)
-  if (network === undefined && !text.startsWith('127.') && text !== '::1' && !others().some(covers)) return null
-  const why = network === undefined ? 'is a loopback address or belongs to a network that the task is not connected to'
-    : `is not assigned to a task in network ${network.name}`
+  if (network === undefined && !text.startsWith('127.') && text !== '::1') return null
+  const why = network === undefined ? 'is a loopback address' : `is not assigned to a task in network ${network.name}`
   return nobody(`${text} ${why}`, note)
 }
 

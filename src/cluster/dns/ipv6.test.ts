@@ -40,13 +40,13 @@ test('no AAAA record leads to a task without IPv6', t => {
   for (const name of ['rr', 'tasks.mixed']) t.is(answer(name, TYPE_AAAA), 'fd00:1::14')
 })
 
-test('reverse names of a network are never forwarded', t => {
+test('reverse names of a task\'s own network are never forwarded', t => {
   t.is(reverse('fd00:1::a'), `a.${'0.'.repeat(23)}1.0.0.0.0.0.d.f.ip6.arpa`)
   t.is(answer(reverse('fd00:1::a'), TYPE_PTR), 'web.1.dual')
   for (const address of ['fd00:1::1e', 'fd00:1::99', 'fd00:1::1:0:a', '::1', 'fe80::42:aff:fe00:10a']) {
     t.is(answer(reverse(address), TYPE_PTR), 'NXDOMAIN', address)
   }
-  t.is(answer(reverse('fd00:1::a'), TYPE_PTR, []), 'NXDOMAIN', 'the task is not in the network')
+  t.is(answer(reverse('fd00:1::a'), TYPE_PTR, []), 'forward', 'the task is not in the network')
   t.is(answer(reverse('fd00:1::a').slice(8), TYPE_PTR), '', 'part of an address')
   t.is(answer(reverse('2001:db8::1'), TYPE_PTR), 'forward')
   t.is(answer('d.f.ip6.arpa', TYPE_PTR), 'forward')

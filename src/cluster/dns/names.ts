@@ -4,6 +4,7 @@ import { parsePrefix, Prefix } from '../../base/ip.ts'
 import { MultiMap } from '../../base/multi-map.ts'
 import { ipv6Of, type Subnets } from '../networks/dual-stack.ts'
 import type { DirectoryService, DirectoryTask } from '../services/directory.ts'
+import { ReservedNames } from './reserved-names.ts'
 
 /** Under it a service shows the addresses of its tasks: tasks.web */
 export const TASKS_PREFIX = 'tasks.'
@@ -30,9 +31,11 @@ export class NameIndex {
   readonly addresses = new MultiMap<string, DirectoryTask>()
   /** By the id of the network alone. */
   readonly all = new MultiMap<string, DirectoryService | DirectoryTask>()
+  readonly reserved = new ReservedNames()
 
   toggleService(service: DirectoryService, isPresent: boolean): void {
     this.all.toggle(service.network, service, isPresent)
+    this.reserved.toggleService(service, isPresent)
     for (const name of [service.name, ...service.aliases]) {
       this.services.toggle(keyOf(service.network, name), service, isPresent)
     }

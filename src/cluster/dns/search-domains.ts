@@ -21,7 +21,7 @@ export class SearchMemory {
   /** The name of ours that `name` is with a search domain behind it; null when it is none. */
   origin(name: string, search: readonly string[], nowMs: number): string | null {
     for (const domain of search) {
-      const ending = `.${domain.toLowerCase()}`
+      const ending = `.${domain.replace(/\.$/, '').toLowerCase()}`
       if (!name.endsWith(ending)) continue
       const origin = name.slice(0, -ending.length)
       const answeredMs = this.#answered.get(origin)

@@ -41,6 +41,8 @@ export type DirectoryService = Readonly<{
   name: string
   /** Other names of it in this network. */
   aliases: readonly string[]
+  /** Of its tasks, whether or not they run: see dns/reserved-names.ts. */
+  hostnames?: Readonly<{ label: string; slots: number }> | undefined
   endpointMode: 'vip' | 'dnsrr'
   /** null: it has none, or not yet */
   vip: string | null

@@ -40,6 +40,12 @@ for (const state of ['assigned', 'starting', 'failed', 'shutdown'] as const) {
   })
 }
 
+test('a service reserves the host names of its slots before any task runs', t => {
+  const node = cluster({ hostname: '{{.Service.Name}}-{{.Task.Slot}}' }, { replicas: 2 })
+  const { reserved } = node.names.askerOf({ endpoints: [{ network: 'net' }] }).networks[0].index
+  t.deepEqual(['web-2', 'web-3'].map(name => reserved.ownerOf('net', name)), ['a task of service web', null])
+})
+
 test('no node speaks for the task of another', t => {
   const node = addTask(cluster(), '3', 'running')
   node.endpoint('n2/1', 'net', '10.0.1.9', { taskId: '3'.repeat(64) })

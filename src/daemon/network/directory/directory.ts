@@ -5,6 +5,7 @@ import { type Clock, systemClock } from '../../../base/clock.ts'
 import { MultiMap } from '../../../base/multi-map.ts'
 import { compareText } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { hostnamesOf } from '../../../cluster/dns/reserved-names.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
@@ -215,9 +216,10 @@ export class Directory {
     const hasSlotNames = SLOT_TEMPLATE.test(template.hostname ?? '')
     const starting = members.filter(task => task.service === null && (task.awaitsPorts === true || !hasSlotNames))
     const wantsTasks = !isRemoved && (template.job === undefined ? replicas !== 0 : members.length > 0)
+    const hostnames = isRemoved ? undefined : hostnamesOf(template.hostname ?? '', name, replicas)
     return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
       isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null, ...nearest && { nearest },
-      ...wantsTasks && { wantsTasks }, ...awaited.length > 0 && { awaited },
+      ...hostnames && { hostnames }, ...wantsTasks && { wantsTasks }, ...awaited.length > 0 && { awaited },
       ...network === INGRESS_ID && ports.some(preservesIpv6)
         && { isDualStack: tasks.every(task => !task.isTaking || this.#isDualStack(records, task)) },
       // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from

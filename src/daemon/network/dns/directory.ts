@@ -56,6 +56,12 @@ export class NameDirectory {
       localTasks.set(portId,
         endpointTask({ ...endpoint, task: task.name, taskId: task.id, hostname: task.hostname }, '', 0n))
     })
+    state.tasks.watch(presence(({ container, hostname, name }, isPresent) => {
+      for (const { aliases, network } of container?.networks ?? []) {
+        const names = [name, ...aliases, ...hostname?.split('.', 1) ?? []]
+        for (const { reserved } of [this.#shared, this.#local]) reserved.toggleContainer({ network, container: name, names }, isPresent)
+      }
+    }))
     state.networks.watch(id => this.#follow(id))
     watchRows(state, ({ networks }) => networks, id => this.#follow(id))
   }

@@ -1,6 +1,7 @@
 // The last directory of a daemon that stops for a planned restart, as JSON, and the resolver that serves it.
 import type { Clock } from '../../../base/clock.ts'
 import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns/names.ts'
+import type { ContainerNames } from '../../../cluster/dns/reserved-names.ts'
 import type { Subnets } from '../../../cluster/networks/dual-stack.ts'
 import type { DirectoryService, DirectoryTask } from '../../../cluster/services/directory.ts'
 import { Lookups, type LookupSettings } from '../fqdn/lookups.ts'
@@ -27,15 +28,20 @@ type SavedClient =
 export type SavedNames = Readonly<{
   version: number
   networks: readonly SavedNetwork[]
+  /** Absent in 0.4.0. */
+  containers?: readonly ContainerNames[]
   clients: readonly SavedClient[]
   lookups?: LookupSettings
   settings?: DnsSettings
 }>
 
 export function saveNames(source: NameSource, clients: readonly Client[]): SavedNames {
+  const networks = source.askerOf({ endpoints: [] }).others()
   return {
     version: VERSION,
-    networks: source.askerOf({ endpoints: [] }).others().map(saveNetwork),
+    networks: networks.map(saveNetwork),
+    // Every index has all containers.
+    containers: networks[0]?.index.reserved.containers() ?? [],
     clients: clients.map(({ address, inode, task }) => ({
       address,
       inode,
@@ -57,6 +63,7 @@ export function savedSource(saved: SavedNames): NameSource {
       index.toggleService({ ...one, tasks: one.tasks.map(loadTask), starting: one.starting.map(loadTask) }, true)
     }
   }
+  for (const one of saved.containers ?? []) index.reserved.toggleContainer(one, true)
   const all = saved.networks.map(network => networkNames(network.id, network, index))
   const networks = new Map(all.map(network => [network.id, network]))
   const clients = new Map(saved.clients.map(client => [client.task.id ?? HOST_ID, client]))

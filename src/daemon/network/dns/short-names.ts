@@ -13,9 +13,9 @@ import { makeDnsCounts } from './counts.ts'
 import { Forwarder, type ForwarderParts, type Way } from './forwarder.ts'
 import type { NameServer } from './upstream.ts'
 
-/** For one response. */
+/** For the response of one server. */
 export const SHORT_NAME_WAIT_MS = 500
-/** The same, while the servers have not responded since they were last late. */
+/** For all servers together, while they have not responded since they were last late. */
 export const SHORT_NAME_SILENT_WAIT_MS = 50
 /** MAXDNSRCH of resolv.h. */
 export const SHORT_NAME_DOMAINS_MAX = 6
@@ -28,7 +28,7 @@ export type Candidate = Readonly<{ name: string; below: string | null }>
 /** The response for the first name that has an address, although perhaps none of the requested family. */
 export type Match = Readonly<{ name: string; response: Buffer }>
 
-type Servers = { readonly forwarder: Forwarder; isSilent: boolean }
+type Servers = { readonly forwarder: Forwarder; readonly list: ForwarderParts['servers']; isSilent: boolean }
 
 export class ShortNames {
   readonly #clock: Clock
@@ -45,8 +45,14 @@ export class ShortNames {
       if (!known.has(servers)) known.set(servers, servers.filter(isPrivate))
       return known.get(servers)!
     }
-    this.#all = { forwarder: new Forwarder({ ...parts, counts }), isSilent: false }
-    this.#private = { forwarder: new Forwarder({ ...parts, counts, servers: this.#privateServers }), isSilent: false }
+    const options = () => ({ ...parts.options(), silenceMs: SHORT_NAME_WAIT_MS })
+    const serversOf = (list: Servers['list']): Servers => ({
+      forwarder: new Forwarder({ ...parts, counts, options, servers: list }),
+      list,
+      isSilent: false,
+    })
+    this.#all = serversOf(parts.servers)
+    this.#private = serversOf(this.#privateServers)
   }
 
   /** Whether the label alone is sent to any server. */
@@ -79,7 +85,7 @@ export class ShortNames {
 
   /** @returns null if the response is late; it is still cached for the next query */
   async #ask(servers: Servers, query: Query, below: string | null, way: Way, note?: Note): Promise<Buffer | null> {
-    const waitMs = servers.isSilent ? SHORT_NAME_SILENT_WAIT_MS : SHORT_NAME_WAIT_MS
+    const waitMs = servers.isSilent ? SHORT_NAME_SILENT_WAIT_MS : SHORT_NAME_WAIT_MS * servers.list().length
     const asked = servers.forwarder.forward(query, below, way, note).then(response => {
       if (rcodeOf(response) === RCODES.NOERROR || rcodeOf(response) === RCODES.NXDOMAIN) servers.isSilent = false
       return response

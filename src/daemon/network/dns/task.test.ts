@@ -27,7 +27,7 @@ const REFUSED = 5
 const NXDOMAIN = 3
 let lastId = 5
 
-type World = { internal?: boolean; silent?: boolean; lan?: Says; search?: string[]; ttlSeconds?: number }
+type World = { internal?: boolean; isFirstDead?: boolean; silent?: boolean; lan?: Says; search?: string[]; ttlSeconds?: number }
 
 /** A node with the networks "net" (shared) and "own" (of this node alone). */
 async function world(t: ExecutionContext, parts: World = {}) {
@@ -50,7 +50,8 @@ async function world(t: ExecutionContext, parts: World = {}) {
   const counts = makeDnsCounts()
   const upstream = await FakeUpstream.open(parts.silent === true ? () => null
     : parts.lan ?? answersWith('192.0.2.1'))
-  const servers = [upstream.server]
+  const dead = parts.isFirstDead === true ? [await FakeUpstream.open(() => null)] : []
+  const servers = [...dead, upstream].map(({ server }) => server)
   const forwarder = new Forwarder({ clock, counts, servers: () => servers, randomId: () => 5, pending: { count: 0 },
     options: () => ({ silenceMs: BUSY_MS, isRotating: false }), timeoutMs: BUSY_MS })
   const shortNames = parts.lan && new ShortNames({ clock, servers: () => servers, randomId: () => ++lastId,
@@ -59,7 +60,7 @@ async function world(t: ExecutionContext, parts: World = {}) {
   t.teardown(() => {
     shortNames?.close()
     forwarder.close()
-    upstream.close()
+    for (const one of [...dead, upstream]) one.close()
   })
   const names = new TaskNames({ clock, counts, forwarder, random: makeRandom(1),
     host: { search: parts.search ?? SEARCH }, shortNames, ttlSeconds: parts.ttlSeconds,
@@ -72,7 +73,7 @@ async function world(t: ExecutionContext, parts: World = {}) {
     return octets === null ? null : { rcode: octets[3]! & 0xf,
       data: (dnsPacket.decode(octets).answers ?? []).map(one => 'data' in one ? one.data : '') }
   }
-  return { ask, clock, counts, endpoint, forwarder, learned, names, put, upstream }
+  return { ask, clock, counts, endpoint, forwarder, learned, names, put, state, upstream }
 }
 
 test('a row is a name at once, and is none any more when it is gone', async t => {
@@ -155,13 +156,40 @@ test('only servers with a private address get a label alone', t => {
   for (const one of ['198.51.100.8', '172.32.0.1', '2001:db8::53']) t.false(isAsked(one), one)
 })
 
-test('no name of the cluster is searched for in the LAN, and no name at all from an internal network', async t => {
-  const open = await world(t, { lan: answersWith('192.168.1.5'), search: ['lan'] })
-  open.put(TABLE_NETWORK, 'far-id', { name: 'far', subnet: '10.0.2.0/24', gateway: '10.0.2.1',
+test('a name in another network hides no host of the LAN, even if that network is named like the domain', async t => {
+  const { ask, endpoint, put } = await world(t, { lan: router('node1.lan'), search: ['lan'] })
+  put(TABLE_NETWORK, 'far-id', { name: 'lan', subnet: '10.0.2.0/24', gateway: '10.0.2.1',
     vni: 4098, mtu: null, labels: {}, attachable: true, internal: false, createdAt: '' })
-  open.put(TABLE_ENDPOINT, 'n2/1', { ...open.endpoint('10.0.2.9', 'hidden'), network: 'far-id' })
+  put(TABLE_ENDPOINT, 'n2/1', { ...endpoint('10.0.2.9', 'node1'), network: 'far-id' })
+  t.like(await ask('node1'), { rcode: 0, data: ['node1.lan', '192.168.1.5'] })
+  t.like(await ask('node1.lan'), { rcode: 0, data: ['192.168.1.5'] })
+})
+
+test('the names of a stopped container stay in its networks until it is removed', async t => {
+  const { ask, clock, state, upstream } = await world(t, { lan: answersWith('192.168.1.5'), search: ['lan.'] })
+  const stopped = (name: string, network: string) => ({ id: name, name, hostname: `${name}-host.example`, endpoints: [],
+    container: { networks: [{ network, aliases: [`${name}-Alias`, 'shop.example.com'] }] } })
+  for (const [name, network] of [['a', 'own-id'], ['b', 'net-id'], ['c', 'far-id']]) state.tasks.add(stopped(name, network))
+  for (const name of ['a', 'a-alias', 'a-host', 'a.own', 'b', 'b-alias', 'b.lan']) {
+    t.like(await ask(name), { rcode: NXDOMAIN }, name)
+  }
+  t.deepEqual(upstream.asked, [])
+  clock.advance(SEARCH_MEMORY_MS + 1)
+  state.tasks.delete(state.tasks.get('a'))
+  for (const name of ['a', 'c', 'shop.example.com']) t.like(await ask(name), { rcode: 0 }, name)
+})
+
+test('a short name is found by the second server if the first is dead', async t => {
+  const { ask, clock } = await world(t, { lan: router('nas.lan'), search: ['lan'], isFirstDead: true })
+  const asked = ask('nas')
+  clock.advance(SHORT_NAME_WAIT_MS)
+  t.like(await asked, { rcode: 0, data: ['nas.lan', '192.168.1.5'] })
+})
+
+test('no name of its networks is searched for in the LAN, and no name at all from an internal network', async t => {
+  const open = await world(t, { lan: answersWith('192.168.1.5'), search: ['lan'] })
   t.deepEqual(await open.ask('here', 'AAAA'), { rcode: 0, data: [] })
-  for (const name of ['hidden', '0123456789ab']) t.like(await open.ask(name), { rcode: NXDOMAIN })
+  t.like(await open.ask('0123456789ab'), { rcode: NXDOMAIN })
   const closed = await world(t, { lan: answersWith('192.168.1.5'), internal: true })
   t.like(await closed.ask('nas'), { rcode: NXDOMAIN })
   t.deepEqual([open.upstream.asked, closed.upstream.asked], [[], []])
