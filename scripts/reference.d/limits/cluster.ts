@@ -8,7 +8,7 @@ import { ENTRY_BYTES_MAX, VOTERS_MAX } from '../../../src/cluster/agreement/mess
 import { CHANGE_TIMEOUT_MS, CALL_MS_MAX } from '../../../src/cluster/agreement/parts.ts'
 import { GRANTS_MAX } from '../../../src/cluster/floating/grants.ts'
 import {
-  CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX,
+  CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX, FLOATING_SERVICES_MAX,
 } from '../../../src/cluster/floating/rows.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
 import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
@@ -47,6 +47,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'New members are ignored; counter `swim.membersFull`.'],
   ['Floating addresses', count(FLOATING_ADDRESSES_MAX), ERROR],
   ['Constraints of a floating address', `${count(FLOATING_CONSTRAINTS_MAX)}, of ${bytes(CONSTRAINT_BYTES_MAX)} each`, ERROR],
+  ['Named services of a floating address', count(FLOATING_SERVICES_MAX), ERROR],
   ['Leases of floating addresses that a node has granted', count(GRANTS_MAX), 'Refused; counter `floating.grantsFull`.'],
   ['Addresses of dual-stack nodes that an IPv6-only node remembers', count(DUAL_STACK_ADDRESSES_MAX),
     'The one announced longest ago is forgotten.'],

@@ -123,8 +123,7 @@ function plainHandlers(control: Control): Handlers {
     serviceLogs: (which, spec, { signal }) => services.logs(which, spec, signal),
 
     floatingAddresses: () => control.floating.list(),
-    createFloatingAddress: ({ address, constraints, onPartition }) =>
-      control.floating.create(address, constraints, onPartition),
+    createFloatingAddress: ({ address, ...wanted }) => control.floating.create(address, wanted),
     floatingAddress: which => control.floating.get(which),
     updateFloatingAddress: (which, change) => control.floating.update(which, change),
     removeFloatingAddress: (which, { force }) => control.floating.remove(which, force),

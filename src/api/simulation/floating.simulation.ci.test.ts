@@ -21,6 +21,11 @@ const PATIENCE_MS = 90_000
 
 const PROXY = 'service create -d --name proxy --mode global -p published=80,target=80,mode=host -- sleep 777'
 
+/** Two more services in host mode. The first is pinned to node3, and the second has one task on any node. */
+const MEDIA =
+  'service create -d --name media --constraint node.hostname==node3 -p published=81,target=81,mode=host -- sleep 888'
+const GAME = 'service create -d --name game -p published=82,target=82,mode=host -- sleep 999'
+
 const handOver = async (cluster, host) => {
   await host.prepareRestart()
   cluster.clients.disconnect(host)
@@ -178,7 +183,7 @@ function* steps(cluster, seed) {
     if (!hasAddresses && step.endsWith('!settle')) {
       hasAddresses = true
       for (const address of ADDRESSES) yield `node1: address create ${address}`
-      yield `node1: ${PROXY}`
+      for (const service of [PROXY, MEDIA, GAME]) yield `node1: ${service}`
     }
     if (!hasAddresses || step.endsWith('!settle') || pick(random, 4) > 0) continue
     const [one, wait] = [node(), `node1: !wait ${[0, 1, 5, 12][pick(random, 4)]}`]
@@ -246,6 +251,35 @@ const HISTORIES = {
     node3: !holds ${A} 4
     node3: !silence
     node1: !holds ${A} 6`,
+  'a pinned service neither attracts the address nor excuses a failed proxy': `
+    node1: ${PROXY}
+    node1: !takeovers
+    node1: ${MEDIA}
+    node1: !wait 15
+    node1: !takeovers 0
+    node1: address update --constraint-add node.hostname==node3 ${A}
+    node1: address update --constraint-rm node.hostname==node3 ${A}
+    node3: !break-proxy
+    node3: !holds ${A} 1 not
+    node3: !repair-proxy
+    node1: !wait 15
+    node1: service update -d --force proxy
+    node1: !wait 25
+    node1: !served ${A} 0`,
+  'the address follows a single task, but less than the proxy, and not at all if it names another service': `
+    node1: ${PROXY}
+    node1: address update --service-add proxy ${A}
+    node1: ${GAME.replace('-d', '-d --constraint node.hostname==node3')}
+    node1: !wait 5
+    node1: service update -d --constraint-rm node.hostname==node3 game
+    node1: !wait 15
+    node2: !holds ${A}
+    node1: address update --service-rm proxy ${A}
+    node3: !holds ${A} 5
+    node3: !break-proxy
+    node3: !holds ${A} 1 not
+    node1: address update --service-add game ${A}
+    node3: !holds ${A} 5`,
   'an update does not wait indefinitely for an address that has no better node': `
     node1: address update --constraint-add node.hostname!=node3 ${A}
     node1: ${PROXY}

@@ -90,6 +90,8 @@ export const FEATURES = {
   lostVolumes: 9,
   /** More than 262,144 rows, and tombstones that are cut as soon as there are too many. */
   largeTables: 9,
+  /** Floating addresses that follow only certain services. */
+  floatingServices: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

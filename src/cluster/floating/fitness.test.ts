@@ -13,7 +13,7 @@ function countsForMs(damper, atMs, impediment = task, others = () => []) {
 
 test('each loss outweighs any number of smaller ones, and the sum fits into a message', t => {
   const smaller = []
-  for (const loss of ['overlay', 'sharedPort', 'ownPort', 'nodes', 'lan']) {
+  for (const loss of ['overlay', 'singleTask', 'sharedPort', 'ownPort', 'nodes', 'lan']) {
     t.true(penaltyOf([{ loss }]) > penaltyOf(smaller), loss)
     smaller.push(...Array(500).fill({ loss }))
   }

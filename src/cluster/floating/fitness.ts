@@ -20,9 +20,11 @@ export const IMPEDIMENT_TEXTS: Readonly<Record<ImpedimentKind, string>> = {
 const LOSSES = {
   /** Most tunnels are closed, so a local proxy may not reach its backends. */
   overlay: { weight: 1, max: 1 },
-  /** A service that is published on all addresses. */
-  sharedPort: { weight: 2, max: 63 },
-  /** A service that is published on this address. */
+  /** The only task of a service that is published on all addresses. It may well be meant for another node. */
+  singleTask: { weight: 2, max: 7 },
+  /** Any other service that is published on all addresses. */
+  sharedPort: { weight: 0x10, max: 7 },
+  /** A service that is published on this address, or that the address names. */
   ownPort: { weight: 0x80, max: 63 },
   /** No other node responds on the LAN, but a router does. */
   nodes: { weight: 0x2000, max: 1 },

@@ -4,6 +4,7 @@ import { z } from 'zod'
 export const FLOATING_ADDRESSES_MAX = 256
 export const FLOATING_CONSTRAINTS_MAX = 16
 export const CONSTRAINT_BYTES_MAX = 200
+export const FLOATING_SERVICES_MAX = 32
 
 export const FLOATING_PREFIX = 'floating/'
 
@@ -15,6 +16,8 @@ const time = z.number().min(0).max(8.64e15)
 
 export const floatingRow = z.object({
   constraints: z.array(z.string()),
+  /** Names of the services that it follows. Absent: it follows all. */
+  services: z.array(z.string()).optional(),
   /** Its holder needs no majority. Absent: the cluster's rule applies. */
   onPartition: z.literal('continue').optional(),
   createdAt: time,

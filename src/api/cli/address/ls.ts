@@ -11,7 +11,8 @@ const LISTING: Listing<FloatingAddressView> = {
     Node: { heading: 'NODE', of: ({ node }) => node?.name ?? '<none>' },
     Constraints: { heading: 'CONSTRAINTS', of: ({ constraints }) => constraints.join(', ') },
     Services: { heading: 'SERVICES',
-      of: ({ ports }) => [...new Set(ports.map(({ service }) => service))].sort().join(', ') },
+      of: ({ ports, services = [] }) =>
+        [...new Set([...services, ...ports.map(({ service }) => service)])].sort().join(', ') },
     // An older daemon has neither field.
     Problems: { heading: 'PROBLEMS', of: ({ problems = [] }) => problems.join('; ') },
     OnPartition: { heading: 'ON PARTITION', of: ({ onPartition = 'cluster' }) => onPartition },
@@ -25,7 +26,7 @@ const LISTING: Listing<FloatingAddressView> = {
 
 export function define(command: Command): void {
   command.description(
-    'List floating addresses and the nodes that hold them. SERVICES shows those that publish a port on '
+    'List floating addresses and the nodes that hold them. SERVICES shows those of --service and those that publish a port on '
       + 'that address alone, and PROBLEMS why its node cannot fully serve it.',
   )
   defineList(command, LISTING, client => client.floatingAddresses())

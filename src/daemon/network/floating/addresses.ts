@@ -4,10 +4,11 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../b
 import { IpAddress, isLinkLocal, parseIp, Prefix } from '../../../base/ip.ts'
 import { until } from '../../../base/until.ts'
 import { IMPEDIMENT_TEXTS } from '../../../cluster/floating/fitness.ts'
-import { CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX, floatingKey,
+import { CONSTRAINT_BYTES_MAX, FLOATING_ADDRESSES_MAX, FLOATING_CONSTRAINTS_MAX, FLOATING_SERVICES_MAX, floatingKey,
   type FloatingRow } from '../../../cluster/floating/rows.ts'
 import { leaseMs, lifetimeSeconds } from '../../../cluster/floating/timings.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
+import { SERVICE_NAME_MAX } from '../../../cluster/services/rows.ts'
 import { isSameConstraint, meetsAll, parseConstraint, shownConstraint,
   storedConstraint } from '../../../cluster/services/spec/constraints.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -24,15 +25,23 @@ import type { FloatingAddressChanged, FloatingAddressView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'> & Readonly<{ holder: FloatingHolder }>
 type OnPartition = FloatingAddressView['onPartition']
+type Wanted = Readonly<{
+  constraints: readonly string[]
+  services?: readonly string[]
+  onPartition?: OnPartition | undefined
+}>
 type Change = Readonly<{
   constraintsAdd?: readonly string[]
   constraintsRemove?: readonly string[]
+  servicesAdd?: readonly string[]
+  servicesRemove?: readonly string[]
   onPartition?: OnPartition | undefined
 }>
 type Ports = ReadonlyMap<string | undefined, FloatingAddressView['ports']>
 
 const NOT_UNICAST = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3', '::/127', 'ff00::/8']
 const POLL_MS = 20
+const SERVICE_NAME = new RegExp(`^[\\w.-]{1,${SERVICE_NAME_MAX}}$`)
 
 export class FloatingAddresses {
   readonly #parts: Parts
@@ -61,18 +70,19 @@ export class FloatingAddresses {
   }
 
   /** @throws ConflictError if the address is in use, or no node is on its subnet; UsageError, LimitError */
-  async create(text: string, wanted: readonly string[],
-    onPartition: OnPartition = 'cluster'): Promise<FloatingAddressChanged> {
+  async create(text: string,
+    { constraints: wanted, onPartition = 'cluster', services = [] }: Wanted): Promise<FloatingAddressChanged> {
     const link = this.#managing('create floating addresses')
     const address = checkedAddress(text)
     const constraints = checkedConstraints(wanted)
     checkNew(link.records, address)
-    partitionRule(link.records, onPartition)
+    const options = () => ({ ...followed(link.records, services), ...partitionRule(link.records, onPartition) })
+    options()
     const reports = await this.#checkUnused(link, address)
     await link.change(() => {
       checkNew(link.records, address)
       const now = this.#parts.clock.wallMs()
-      const row = { constraints, ...partitionRule(link.records, onPartition), createdAt: now, updatedAt: now }
+      const row = { constraints, ...options(), createdAt: now, updatedAt: now }
       return { writes: [rowWrite(address, row)] }
     })
     this.#parts.log.info({ address }, 'floating address created')
@@ -81,10 +91,20 @@ export class FloatingAddresses {
   }
 
   async update(which: string,
-    { constraintsAdd = [], constraintsRemove = [], onPartition }: Change): Promise<FloatingAddressChanged> {
+    { constraintsAdd = [], constraintsRemove = [], onPartition, servicesAdd = [], servicesRemove = [] }:
+      Change): Promise<FloatingAddressChanged> {
     const link = this.#managing('update floating addresses')
     const address = await link.change(() => {
-      const [found, { constraints: before, createdAt, onPartition: ruleBefore }] = find(link.records, which)
+      const [found, stored] = find(link.records, which)
+      const { constraints: before, createdAt, onPartition: ruleBefore, services: named = [] } = stored
+      const unknown = servicesRemove.find(name => !named.includes(name))
+      if (unknown !== undefined) {
+        throw new NotFoundError(
+          `floating address ${found} does not name service "${unknown}"; see \`tapmesh address ls\``,
+          { address: found },
+        )
+      }
+      const services = followed(link.records, [...named.filter(name => !servicesRemove.includes(name)), ...servicesAdd])
       const removed = checkedConstraints(constraintsRemove)
       const missing = removed.find(one => !before.some(other => isSameConstraint(one, other)))
       if (missing !== undefined) {
@@ -94,8 +114,9 @@ export class FloatingAddresses {
       const kept = before.filter(one => !removed.some(other => isSameConstraint(one, other)))
       const constraints = checkedConstraints([...kept, ...constraintsAdd])
       const rule = partitionRule(link.records, onPartition ?? ruleBefore ?? 'cluster')
-      const row = { constraints, ...rule, createdAt, updatedAt: this.#parts.clock.wallMs() }
+      const row = { constraints, ...services, ...rule, createdAt, updatedAt: this.#parts.clock.wallMs() }
       const isSame = isDeepStrictEqual(constraints, before) && rule.onPartition === ruleBefore
+        && isDeepStrictEqual(services.services ?? [], named)
       return { writes: isSame ? [] : [rowWrite(found, row)], result: () => found }
     })
     const { nodes } = await this.#survey.ofAll(link, { addresses: [address], probes: 'none' })
@@ -194,7 +215,7 @@ export class FloatingAddresses {
       holderImpediments: holder.holderImpedimentsOf(address) })
   }
 
-  #view(address: string, { constraints, createdAt, onPartition, updatedAt }: FloatingRow,
+  #view(address: string, { constraints, createdAt, onPartition, services = [], updatedAt }: FloatingRow,
     ports: Ports): FloatingAddressView {
     const id = this.#parts.holder.holderOf(address)
     return {
@@ -202,6 +223,7 @@ export class FloatingAddresses {
       node: id === null ? null : { id, name: this.#link().records.nodes.get(id)?.name ?? id },
       problems: this.#parts.holder.holderImpedimentsOf(address).map(kind => IMPEDIMENT_TEXTS[kind]),
       constraints: constraints.map(shownConstraint),
+      services,
       onPartition: onPartition ?? 'cluster',
       ports: ports.get(address) ?? [],
       createdAt: new Date(createdAt).toISOString(),
@@ -269,6 +291,19 @@ function checkedConstraints(texts: readonly string[]): string[] {
     throw new UsageError(`a floating address cannot have the constraint "${text}"; use node.hostname or a label`)
   }
   return all.filter((one, n) => all.findIndex(other => isSameConstraint(one, other)) === n)
+}
+
+/** Sorted, each once. A service need not exist yet. @throws UsageError, LimitError, ConflictError */
+function followed(records: ClusterRecords, names: readonly string[]): Pick<FloatingRow, 'services'> {
+  const services = [...new Set(names)].sort()
+  if (services.length === 0) return {}
+  if (services.length > FLOATING_SERVICES_MAX) {
+    throw new LimitError(`a floating address can name ${FLOATING_SERVICES_MAX} services; name none to follow all`)
+  }
+  const invalid = services.find(name => !SERVICE_NAME.test(name))
+  if (invalid !== undefined) throw new UsageError(`invalid service name "${invalid}"; see \`tapmesh service ls\``)
+  requireFeature(records, 'floatingServices', '--service for a floating address')
+  return { services }
 }
 
 /** @throws ConflictError if an older node would misread it */

@@ -1,10 +1,11 @@
 // What keeps this node from fully serving a floating address. Pure.
-import { type Family, familyOf } from '../../../base/ip.ts'
+import type { Family } from '../../../base/ip.ts'
 import type { Impaired, ImpedimentKind } from '../../../cluster/floating/fitness.ts'
 import type { ClusterFacts, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { shortList } from '../../../cluster/services/placement/minority.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { portLabel, portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import type { LanState } from './lan-watch.ts'
 
@@ -12,7 +13,15 @@ import type { LanState } from './lan-watch.ts'
 export type Impediment = Impaired & Readonly<{ kind: ImpedimentKind; text: string; isOutage: boolean }>
 
 /** It concerns the addresses on which one of these ports is published. */
-export type PortImpediment = Omit<Impediment, 'loss'> & Readonly<{ ports: readonly PublishedPort[] }>
+type PortImpediment = Omit<Impediment, 'loss'> & Readonly<{
+  service: ServiceFact
+  ports: readonly PublishedPort[]
+  /** The constraints of the service admit at most one node. */
+  isPinned?: boolean
+}>
+
+/** `services` are all that publish a port. */
+export type PortFacts = Readonly<{ services: readonly ServiceFact[]; impediments: readonly PortImpediment[] }>
 
 export type NodeFacts = Readonly<{
   self: string
@@ -39,11 +48,12 @@ export function readyTasksOf({ liveTasksOf }: Pick<ClusterFacts, 'liveTasksOf'>,
 }
 
 /** For all addresses, so that the services are read only once. */
-export function portImpediments(node: NodeFacts): PortImpediment[] {
-  return [...node.facts.services.values()].filter(({ spec }) => spec.ports.length > 0)
-    .flatMap(
-      service => [...missingTask(node, service), ...unreachableTasks(node, service), ...usedPorts(node, service)],
-    )
+export function portImpediments(node: NodeFacts): PortFacts {
+  const services = [...node.facts.services.values()].filter(({ spec }) => spec.ports.length > 0)
+  const impediments = services.flatMap(
+    one => [...missingTask(node, one), ...unreachableTasks(node, one), ...usedPorts(node, one)]
+  )
+  return { services, impediments }
 }
 
 function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFact): PortImpediment[] {
@@ -52,7 +62,10 @@ function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFac
   const ready = readyTasksOf(facts, service.id)
   const own = ready.filter(({ node }) => node === self)
   if (own.some(({ id }) => !isStopping(id))) return []
-  return [{ key: taskKeyOf(service.id), kind: 'task', ports, isPlanned: own.length > 0,
+  const { constraints } = service.spec.task
+  const isPinned = constraints.length > 0
+    && [...facts.nodes.values()].filter(node => meetsAll(constraints, node)).length <= 1
+  return [{ key: taskKeyOf(service.id), kind: 'task', service, ports, isPinned, isPlanned: own.length > 0,
     isOutage: own.length === 0 && ready.length > 0,
     text: `has no ready task of service ${service.spec.name}, which publishes a port in host mode` }]
 }
@@ -63,16 +76,17 @@ function unreachableTasks({ closedTunnels, facts }: NodeFacts, service: ServiceF
   const ports = service.spec.ports.filter(port => !local.has(port))
   const names = [...new Set(readyTasksOf(facts, service.id).map(({ node }) => facts.nodes.get(node)?.name ?? ''))]
   if (ports.length === 0 || names.length === 0 || !names.every(name => closedTunnels.has(name))) return []
-  return [{ key: `tunnels ${service.id}`, kind: 'tunnels', ports, isOutage: true,
+  return [{ key: `tunnels ${service.id}`, kind: 'tunnels', service, ports, isOutage: true,
     text: `reaches no task of service ${service.spec.name}, because of closed tunnels to ${shortList(names.sort())}` }]
 }
 
-function usedPorts({ refusedPorts }: NodeFacts, { id, spec }: ServiceFact): PortImpediment[] {
+function usedPorts({ refusedPorts }: NodeFacts, service: ServiceFact): PortImpediment[] {
+  const { id, spec } = service
   return refusedPorts.size === 0 ? [] : ([4, 6] as const).flatMap((family: Family) => {
     const ports = portsOfFamily(spec.ports, family).filter(port => refusedPorts.has(portLabel(port)))
     return [...Map.groupBy(ports, ({ hostIp }) => hostIp)].map(([hostIp, group]): PortImpediment => {
       const label = portLabel(group[0]!)
-      return { key: `port ${id} ${hostIp}`, kind: 'port', ports: group, isOutage: true,
+      return { key: `port ${id} ${hostIp}`, kind: 'port', service, ports: group, isOutage: true,
         text: `cannot serve port ${label} of service ${spec.name}, which ${refusedPorts.get(label)} uses` }
     })
   })
@@ -95,13 +109,4 @@ export function lanImpediments(state: LanState, device: string): Impediment[] {
   const isSilent = state !== 'router'
   return [{ key: `lan ${state}`, kind: 'lan', loss: LAN_LOSSES[state], isOutage: isSilent,
     text: `gets no response from the other nodes on ${device}${isSilent ? '' : ', but from a router'}` }]
-}
-
-/** A host-mode port on all addresses may not be meant for this one, so its absence is no outage. */
-export function impedimentsOn(address: string, all: readonly PortImpediment[]): Impediment[] {
-  return all.flatMap(({ ports, ...impediment }): Impediment[] => {
-    if (ports.some(({ hostIp }) => hostIp === address)) return [{ ...impediment, loss: 'ownPort' }]
-    if (!portsOfFamily(ports, familyOf(address)).some(({ hostIp }) => hostIp === undefined)) return []
-    return [{ ...impediment, loss: 'sharedPort', isOutage: impediment.isOutage && impediment.kind !== 'task' }]
-  })
 }

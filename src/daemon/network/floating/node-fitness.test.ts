@@ -47,9 +47,9 @@ test('a new service lowers the offer at once, but does not make a holder unfit',
 test('a failure counts at once, and a recovery only for the penalty', t => {
   const { after, setTask } = makeNode({}, ['n1', 'n2'])
   setTask('n1', 'failed')
-  t.like(after(0), { penalty: 2, offer: 2 })
+  t.like(after(0), { penalty: 16, offer: 16 })
   setTask('n1', 'running')
-  t.like([after(1000), after(2999), after(1)], [{ penalty: 0, offer: 2 }, { offer: 2 }, { offer: 0 }])
+  t.like([after(1000), after(2999), after(1)], [{ penalty: 0, offer: 16 }, { offer: 16 }, { offer: 0 }])
 })
 
 test('a task that is about to stop does not count, until the stop is canceled', t => {

@@ -4,8 +4,9 @@ import { Damper, type Fitness, penaltyOf, STEADY } from '../../../cluster/floati
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { Ingress } from '../ingress/ingress.ts'
 import type { Needs } from '../parts.ts'
-import { type Impediment, impedimentsOn, lanImpediments, localPortsOf, overlayImpediments, type PortImpediment,
-  portImpediments, taskKeyOf } from './impediments.ts'
+import { impedimentsOn } from './followed.ts'
+import { type Impediment, lanImpediments, localPortsOf, overlayImpediments, type PortFacts, portImpediments,
+  taskKeyOf } from './impediments.ts'
 import type { Lans } from './lans.ts'
 import { isObstacle, type LanDevice, type Obstacle } from './place.ts'
 
@@ -23,7 +24,7 @@ const STOPPING_MS = 1000
 
 type Assessment = Readonly<{
   atMs: number
-  ports: readonly PortImpediment[]
+  ports: PortFacts
   overlay: readonly Impediment[]
   byAddress: Map<string, Fitness & Readonly<{ current: readonly Impediment[] }>>
 }>
@@ -66,7 +67,8 @@ export class NodeFitness {
     const place = this.#parts.placeOf(address)
     const lan = isObstacle(place) ? [] : lanImpediments(this.#parts.lans.stateOf(place), place.name)
     const isNew = ({ key }: Impediment): boolean => atMs < (this.#neededMs.get(key) ?? -Infinity) + STEADY.firstMs
-    const all = [...lan, ...impedimentsOn(address, ports), ...overlay]
+    const named = this.#parts.link.records.floating.get(address)?.services ?? []
+    const all = [...lan, ...impedimentsOn(address, named, ports), ...overlay]
     const current = all.filter(one => !isNew(one))
     const damper = this.#dampers.get(address) ?? new Damper()
     this.#dampers.set(address, damper)

@@ -3,6 +3,7 @@ import { IMPEDIMENT_TEXTS, type ImpedimentKind } from '../../../cluster/floating
 import { needsMajority, shortList } from '../../../cluster/services/placement/minority.ts'
 import { shownConstraint, unmetBy } from '../../../cluster/services/spec/constraints.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
+import { isPublishedOn } from './followed.ts'
 import type { NodeReport } from './survey.ts'
 
 /** `isOutage`: clients cannot rely on the address now. */
@@ -33,7 +34,22 @@ const IMPEDIMENT_ADVICE: Readonly<Record<ImpedimentKind, string>> = {
 const PLURALS: Readonly<Record<string, string>> = { does: 'do', has: 'have', is: 'are' }
 const plural = (reason: string): string => reason.replace(/^\w+/, verb => PLURALS[verb] ?? verb)
 
-export function floatingProblems(address: string,
+export function floatingProblems(address: string, facts: Facts): FloatingProblem[] {
+  return [...holderProblems(address, facts), ...absentServices(address, facts.records)]
+}
+
+function absentServices(address: string, { facts, floating }: Facts['records']): FloatingProblem[] {
+  return (floating.get(address)?.services ?? []).flatMap(name => {
+    const service = [...facts.services.values()].find(({ spec }) => spec.name === name)
+    if (service !== undefined && isPublishedOn(address, service.spec.ports)) return []
+    const [cause, step] = service === undefined ? ['does not exist', 'create the service']
+      : ['publishes no port on it', 'publish a port']
+    return { isOutage: false, text: `floating address ${address} follows service ${name}, which ${cause}`,
+      advice: `${step}, or run \`tapmesh address update --service-rm ${name} ${address}\`` }
+  })
+}
+
+function holderProblems(address: string,
   { holder, holderImpediments, records, reports }: Facts): FloatingProblem[] {
   const { nodes, onPartition } = records.facts
   const { constraints = [], onPartition: ownRule } = records.floating.get(address) ?? {}

@@ -9,6 +9,8 @@ export const floatingAddressShape = z.strictObject({
   problems: z.array(z.string())
     .describe('Why that node cannot fully serve it. Each text follows the name of the node'),
   constraints: z.array(z.string()),
+  services: z.array(z.string())
+    .describe('The services that it follows besides those of `ports`. If there are none, it follows all services'),
   onPartition: z.enum(['cluster', 'continue'])
     .describe('cluster: its holder needs a majority if the cluster requires one; continue: it needs none'),
   ports: z.array(z.strictObject({ service: z.string(), protocol: z.enum(['tcp', 'udp']), published: z.int() }))

@@ -52,6 +52,11 @@ function conversion(link: ClusterLink, max: HoldLevel | null,
     throw new ConflictError(`these floating addresses cannot return to feature level ${max}: ${continuing.join(', ')}; `
       + 'run `tapmesh address update --on-partition cluster` for each')
   }
+  const following = [...records.floating].flatMap(([address, row]) => row.services === undefined ? [] : address).sort()
+  if (max !== null && max < FEATURES.floatingServices && following.length > 0) {
+    throw new ConflictError(`these floating addresses cannot return to feature level ${max}: ${following.join(', ')}; `
+      + 'remove their services with `tapmesh address update --service-rm`')
+  }
   const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
   if (max !== null && max < FEATURES.fqdn && named.length > 0) {
     throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `
