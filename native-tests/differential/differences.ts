@@ -156,12 +156,11 @@ const NODES: readonly Difference[] = [
   },
   {
     subject: 'Node that has left',
-    tapmesh: 'Is removed, so a later `node rm` fails',
+    tapmesh: 'Is no longer listed; a later `node rm` succeeds',
     swarm: 'Is listed as `Down` until `node rm`',
     reason: 'The node announces that it leaves',
     checks: {
       'nodes: it is listed as down': { tapmesh: '', swarm: 'node3 Down Active' },
-      'nodes: it is removed': { tapmesh: 'exit 1', swarm: 'exit 0' },
     },
   },
   {

@@ -51,7 +51,7 @@ export function readyTasksOf({ liveTasksOf }: Pick<ClusterFacts, 'liveTasksOf'>,
 export function portImpediments(node: NodeFacts): PortFacts {
   const services = [...node.facts.services.values()].filter(({ spec }) => spec.ports.length > 0)
   const impediments = services.flatMap(
-    one => [...missingTask(node, one), ...unreachableTasks(node, one), ...usedPorts(node, one)]
+    one => [...missingTask(node, one), ...unreachableTasks(node, one), ...usedPorts(node, one)],
   )
   return { services, impediments }
 }

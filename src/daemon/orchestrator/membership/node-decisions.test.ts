@@ -22,7 +22,8 @@ function setUp(...others) {
   const life = { nodeId: 'n1', identity: manager, records, write, changeKeys: async plan => write(plan().writes),
     trust: {
       keys: { rotateSecrets: roles => ({ key: `token of ${roles}` }) },
-      revocations: { find: which => which === 'gone' ? { id: 'n9', role: 'worker' } : null },
+      revocations: { find: which => ({ gone: { id: 'n9', role: 'worker' }, left: { id: 'n8' } })[which] ?? null,
+        hasLeft: id => id === 'n8' },
       revocation: ({ id, role }) => [{ key: `revoke ${role} ${id}` }],
       expel: ({ id }, epoch) => expelled.push([id, epoch]),
     } }
@@ -88,6 +89,10 @@ test('a node that is no longer listed is revoked by force, by its old name or by
   t.deepEqual(expelled, [['n9', undefined]])
   for (const other of ['n2', 'n3']) putNode(records, other, { name: 'gone' })
   t.throws(() => remove('gone', true), { message: /ambiguous/ })
+})
+
+test('removing a node that has left succeeds, and changes nothing', t => {
+  t.deepEqual(setUp({}).remove('left'), { writes: [] })
 })
 
 test('a forced new cluster demotes all other managers and voters, and reports what may be lost', t => {

@@ -48,7 +48,8 @@ export function planNodeRemoval(life: ClusterLife, nodes: readonly NodeView[], w
   force: boolean): Planned<void> {
   const { trust } = life
   const node = findRemovable(life, nodes, which, force)
-  if (!('status' in node)) return { writes: trust.revocation(node), result: () => trust.expel(node) }
+  if (!('status' in node))
+    return force ? { writes: trust.revocation(node), result: () => trust.expel(node) } : { writes: [] }
   if (node.self)
     throw new ConflictError('a node cannot remove itself; run `tapmesh leave` instead', { node: node.name })
   if (node.status === 'Ready' && !force) {
@@ -98,7 +99,10 @@ export function planNewCluster(life: ClusterLife, nodes: readonly NodeView[]): P
   }
 }
 
-/** With `force`, also a node that is no longer listed: a copy of its identity could otherwise come back. */
+/**
+ * Also a node that has left, because scripts for Swarm remove it next. With `force`, any node that is no longer listed: a
+ * copy of its identity could otherwise come back.
+ */
 function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: string, force: boolean): NodeView | Gone {
   try {
     return findNodeToRemove(nodes, which)
@@ -107,7 +111,7 @@ function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: str
     const gone = life.trust.revocations.find(which)
       ?? (OBJECT_ID.test(which) ? { id: which, name: which, role: null } : null)
     if (gone === null) throw error
-    if (force) return gone
+    if (force || life.trust.revocations.hasLeft(gone.id)) return gone
     throw new NotFoundError(`node "${which}" is no longer in the cluster; `
       + 'use --force to revoke its certificate and rotate any keys it holds', { which })
   }

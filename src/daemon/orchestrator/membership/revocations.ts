@@ -47,6 +47,11 @@ export class Revocations {
     return this.#rows.has(nodeId)
   }
 
+  /** Whether the node has left by itself, and so has erased its identity. */
+  hasLeft(nodeId: string): boolean {
+    return this.#rows.get(nodeId)?.knows != null
+  }
+
   /** By ID or name. If several nodes had the name, finds the last one. */
   find(which: string): Gone | null {
     const known = this.#rows.get(which)
