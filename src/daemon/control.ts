@@ -119,7 +119,9 @@ export function makeControl(parts: Parts) {
   return {
     status: () => statusOf(parts),
     hostPlan: () => parts.reconciler.view(),
-    about: { name: parts.config.node.name, version: parts.version, stateDirectory: parts.config.paths.state },
+    get about() {
+      return { name: parts.config.node.name, version: parts.version, stateDirectory: parts.config.paths.state }
+    },
     /** Returns the result of a change or query once the packet workers have it too, for the caller's next packet. */
     applied: async <T>(operation: T | Promise<T>): Promise<T> => {
       const result = await operation

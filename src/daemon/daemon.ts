@@ -132,7 +132,13 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const { version } = ownManifest()
   const changes = new Exclusive()
   state.disk.betweenChanges = job => changes.runSurely(job)
-  const config = { ...initial } // reload() changes this copy
+  // reload() changes this copy. A member keeps the name under which it joined.
+  const config = { ...initial, node: {
+    configuredName: initial.node.name,
+    get name() {
+      return state.link?.nodeName ?? initial.node.name
+    },
+  } }
   const plane = new DataPlane({ ...machine, config, log, clock })
   const handlers = new RpcHandlers()
   const loops = new Loops({ clock, log, slowness: config.timers.failureDetectionMultiplier })
@@ -326,7 +332,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
 }
 
 function reload(config: Config, log: Log, tasks: Tasks, fresh: Config): void {
-  const waiting = needsRestart(config, fresh)
+  const waiting = needsRestart({ ...config, node: { name: config.node.configuredName ?? config.node.name } }, fresh)
   if (waiting.length > 0) {
     log.warn({ settings: waiting.join(' ') }, 'changed settings require a daemon restart')
   }

@@ -121,7 +121,7 @@ export const configSchema = z.strictObject({
   node: section({
     name: z.string().regex(/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/,
       'a node name is 1 to 63 letters, digits, "_", "." and "-", and starts with a letter or digit')
-      .optional().meta({ defaultText: 'the hostname' }).describe('Name of this node in the cluster.'),
+      .optional().meta({ defaultText: 'the hostname' }).describe('Name of this node in the cluster. A member keeps the name under which it joined.'),
   }),
   underlay: section({
     address: address.optional().meta({ defaultText: 'the address of `underlay.device`' })

@@ -17,7 +17,8 @@ type File = z.output<typeof configSchema>
 type Sections = Record<string, Record<string, unknown> | undefined>
 
 export type Config = Readonly<File & {
-  node: { name: string }
+  /** In a daemon, `name` is that of its membership, and `configuredName` what the settings or the hostname give. */
+  node: { name: string; configuredName?: string }
   underlay: { sourcePorts: number }
   plane: { realtimePercent: number }
   paths: { socket: string; pidFile: string }

@@ -11,6 +11,7 @@ import { type Examined, merge, type NodeNotes, readExamined, readNotes } from '.
 import { watchOwnLag } from './responsiveness.ts'
 import { unansweredProblem } from './unanswered.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
+import { renameNotes } from '../../orchestrator/membership/own-name.ts'
 import { partitionAdvice } from '../../orchestrator/membership/partition-advice.ts'
 
 type Parts = Omit<DoctorParts, 'status'> & Readonly<{
@@ -31,7 +32,7 @@ export function makeDoctor(parts: Parts): DoctorControl {
         .then(async (checks): Promise<Examined> => ({ node: config.node.name, checks, ...await ownNotes(parts) })),
       ...asked.map(node => examineOther(parts, node, signal)),
     ])
-    return merge([own!, ...rest], notesOf(parts))
+    return merge([own!, ...rest], [...notesOf(parts), ...renameNotes(config)])
   }
   return {
     diagnose,

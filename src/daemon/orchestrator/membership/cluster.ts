@@ -34,6 +34,7 @@ import { clusterView, tableRows, tableSums } from './inspect.ts'
 import type { ClusterLife } from './life.ts'
 import { planNewCluster, planNodeRemoval, planNodeUpdate } from './node-decisions.ts'
 import { OwnAddresses } from './own-addresses.ts'
+import { renameNotes } from './own-name.ts'
 import { sizeAdvice } from './partition-advice.ts'
 import type { Reconnection } from './reconnection.ts'
 import { ROLE_WAIT_MS } from './role-decisions.ts'
@@ -492,6 +493,7 @@ export class Cluster {
     const { cluster, certificate } = identity
     this.#host.log.info({ cluster: cluster.name, id: cluster.id, role: certificate.role },
       'cluster membership active')
+    for (const note of renameNotes(this.#host.config)) this.#host.log.warn(note)
     return life
   }
 

@@ -189,6 +189,10 @@ export class ClusterLife implements ClusterLink {
     return this.trust.identity
   }
 
+  get nodeName(): string {
+    return this.identity.certificate.nodeName
+  }
+
   get nodeId(): string {
     return this.identity.certificate.nodeId
   }

@@ -31,6 +31,8 @@ export interface SealingLink {
 
 export interface ClusterLink {
   readonly nodeId: string
+  /** As in its certificate, whatever the host is called now. */
+  readonly nodeName: string
   /** By which other nodes know this one, and it them. */
   readonly identity: Identity
   readonly records: ClusterRecords
