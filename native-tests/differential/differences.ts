@@ -185,15 +185,6 @@ const NETWORKS: readonly Difference[] = [
     },
   },
   {
-    subject: '`--ip-range` for an overlay',
-    tapmesh: 'Refused; use a smaller subnet',
-    swarm: 'Accepted',
-    reason: 'Not implemented',
-    checks: {
-      'objects: overlay with an address range': { tapmesh: 'exit 1', swarm: 'exit 0' },
-    },
-  },
-  {
     subject: 'Name of a service whose tasks are not healthy yet',
     tapmesh: 'Resolves to the VIP',
     swarm: 'Does not resolve',

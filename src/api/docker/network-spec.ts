@@ -68,9 +68,10 @@ export function networkSpecOf(body: unknown, isManager = true): { spec: NetworkS
   const pools = poolsOf((given.IPAM?.Config ?? [])
     .map(({ Gateway, Subnet }) => ({ subnet: Subnet || undefined, gateway: Gateway || undefined })))
   if (pools === null) throw new UsageError(`IPAM.Config: ${ONE_POOL}`)
+  const ipRange = bridge === undefined ? given.IPAM?.Config?.find(one => one.IPRange)?.IPRange : undefined
   const { driver: _, ...spec } = check(networkCreate, {
     name: given.Name, labels: given.Labels, attachable: given.Attachable || bridge !== undefined, internal: given.Internal,
-    ...pools, ...given.EnableIPv6 && { ipv6: true },
+    ...pools, ...ipRange && { ipRange }, ...given.EnableIPv6 && { ipv6: true },
     ...mtuOf(mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
     ...defaultDeny && { defaultDeny }, ...given.Ingress && { ingress: true },
     ...given.ExposeOnAllNodes && { expose: true },
@@ -96,9 +97,11 @@ function bridgeOf(given: Request, isManager: boolean, needsOverlay: boolean): Br
     throw new UsageError(`Scope: the "${driver}" driver has the scope "${scope}"; services need the "overlay" driver`)
   }
   const divided = (given.IPAM?.Config ?? []).filter(one => one.IPRange || !isEmpty(one.AuxiliaryAddresses))
-  if (divided.some(({ Subnet }) => driver !== 'bridge' || !Subnet || Subnet.includes(':'))) {
-    throw new UsageError('IPAM.Config: address ranges and auxiliary addresses are supported only with the IPv4 subnet of '
-      + 'a bridge network; use a smaller subnet')
+  if (divided.some(({ Subnet }) => !Subnet || Subnet.includes(':'))) {
+    throw new UsageError('IPAM.Config: address ranges and auxiliary addresses need an IPv4 subnet; specify one')
+  }
+  if (driver !== 'bridge' && divided.some(one => !isEmpty(one.AuxiliaryAddresses))) {
+    throw new UsageError('IPAM.Config: only a bridge network can have auxiliary addresses; use an address range instead')
   }
   if (driver !== 'bridge') return undefined
   if (needsOverlay) {

@@ -46,6 +46,7 @@ export const networkCreate = z.strictObject({
   name,
   driver: z.literal('overlay', { error: 'only the "overlay" driver is supported' }).default('overlay'),
   subnet: cidr.optional().describe('Subnet in CIDR format, such as "10.0.7.0/24"; default: the next free subnet'),
+  ipRange: cidr.optional().describe('Allocate addresses only from this part of `subnet`; the rest stays free for chosen ones'),
   gateway: ipv4.optional().describe('Default: the first address of the subnet'),
   ipv6: z.boolean().optional().describe('Give tasks and VIPs an IPv6 address as well'),
   subnet6: text.superRefine(refusedBy(parseSubnet6)).optional().describe('IPv6 subnet, such as "fd00:7::/64"; requires '

@@ -31,6 +31,28 @@ test('doctor warns before a local network is full, within the range from which i
   ])
 })
 
+test('an overlay allocates from its range, locally and in a cluster, and keeps the rest for chosen VIPs', async t => {
+  const daemon = await startTestDaemon(t)
+  const { client } = daemon
+  await client.createNetwork({ name: 'own', subnet: '10.8.0.0/24', ipRange: '10.8.0.64/26' })
+  const { endpoints } = await client.runTask({ name: 'a', command: ['app'], networks: [{ network: 'own' }] })
+  t.is(endpoints[0].address, '10.8.0.64')
+  await client.initCluster({})
+  for (const [wrong, message] of [[{}, /needs a subnet/], [{ subnet: '10.7.0.0/24' }, /is not in subnet/],
+    [{ subnet: '10.9.0.0/24', ipRange: '10.9.0.0/31' }, /has no address/], [INGRESS, /whole subnet/]]) {
+    await t.throwsAsync(client.createNetwork({ name: 'net', ipRange: '10.9.0.16/30', ...wrong }), { message })
+  }
+  const created = await client.createNetwork({ name: 'net', subnet: '10.9.0.0/24', ipRange: '10.9.0.17/30' })
+  t.is(created.ipRange, '10.9.0.16/30')
+  await client.createService({ name: 'web', command: ['app'], replicas: 4,
+    networks: [{ network: 'net', address: '10.9.0.2' }] })
+  await untilRunning(daemon, 4)
+  t.deepEqual(await findings(daemon, 'subnets'), [
+    'node1: network net (10.9.0.16/30) is full: 4 of 4 addresses are in use',
+  ])
+  await t.throwsAsync(client.setFeatureLevel({ max: 8 }), { message: /have an address range: net;/ })
+})
+
 test('a node that gets no ingress address reports that until the network is enlarged', async t => {
   const manager = await startTestDaemon(t)
   const { client } = manager

@@ -1,6 +1,6 @@
 // Options of the overlay driver, from `network create --opt` and from `driver_opts` in stack files.
 import { UsageError } from '../../base/errors.ts'
-import { familyOf } from '../../base/ip.ts'
+import { familyOf, Prefix } from '../../base/ip.ts'
 import { MTU_OPTION, mtuOptionOf } from '../../cluster/networks/mtu-option.ts'
 
 /** The driver option for `network create --default-deny`. */
@@ -52,6 +52,13 @@ export function byFamily(flag: string, values: readonly string[] = []): [string 
 }
 
 type Pool = Readonly<{ subnet?: string | undefined; gateway?: string | undefined }>
+
+/** The usable `ip_range` of a stack file. Earlier releases ignored the key, so another one is no error. */
+export function rangeIn(pools: readonly (Pool & Readonly<{ ip_range?: string | undefined }>)[]): string | undefined {
+  const pool = pools.find(({ subnet = '' }) => subnet.includes('.'))
+  const [subnet, range] = [Prefix.tryParse(pool?.subnet ?? ''), Prefix.tryParse(pool?.ip_range ?? '')]
+  return range && subnet?.contains(range.first) && range.length >= subnet.length && range.size >= 4 ? String(range) : undefined
+}
 
 export const ONE_POOL = 'a network has only one subnet per address family'
 

@@ -92,6 +92,8 @@ export const FEATURES = {
   largeTables: 9,
   /** Floating addresses that follow only certain services. */
   floatingServices: 9,
+  /** Overlay networks that allocate from a part of their subnet. An older allocator would use all of it. */
+  addressRanges: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

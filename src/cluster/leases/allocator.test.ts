@@ -41,6 +41,15 @@ test('addresses are given in order, after the last that was given', t => {
   t.deepEqual(givenBy(later), { c: '10.0.1.10' })
 })
 
+test('only a chosen address lies outside the range of a network', t => {
+  const network = { ...NETWORK, ipRange: '10.0.1.252/30' }
+  const given = step({ network, wants: [...['a', 'b', 'c', 'd'].map(key => want(key)), want('vip', { named: '10.0.1.2' })] })
+  t.deepEqual(givenBy(given), { a: '10.0.1.252', b: '10.0.1.253', c: '10.0.1.254', vip: '10.0.1.2' })
+  t.regex(given.lacks.get('d')!, /^no available addresses in the range 10.0.1.252\/30/)
+  const wrapped = step({ network, wants: [want('a'), want('c')], leases: [lease('c', '10.0.1.254')] })
+  t.deepEqual(givenBy(wrapped), { a: '10.0.1.252' })
+})
+
 test('a chosen VIP replaces the one that is held, and no other holder gets it', t => {
   const vip = want('vip', { named: '10.0.1.3', createdAt: 1 })
   t.deepEqual(givenBy(step({ wants: [want('a'), want('b'), vip] })), { a: '10.0.1.2', b: '10.0.1.4', vip: '10.0.1.3' })

@@ -7,7 +7,7 @@ import { type LimitError, TapmeshError } from '../../base/errors.ts'
 import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
 import type { Range } from '../../base/ranges.ts'
 import type { Subnets } from '../networks/dual-stack.ts'
-import { capacityOf, type PoolUsage, REST_MS } from '../networks/ipam.ts'
+import { capacityOfRange, type PoolUsage, REST_MS } from '../networks/ipam.ts'
 import { isInRanges, reservedRanges } from '../networks/permitted.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import { type AddressInUse, ByAddress, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
@@ -18,7 +18,7 @@ export const FREE_DELAY_MS = 1000
 
 export type LeaseFacts = Readonly<{
   /** null: it was removed, and all its leases go */
-  network: Subnets & Readonly<{ gateway: string }> | null
+  network: Subnets & Readonly<{ gateway: string; ipRange?: string | undefined }> | null
   wants: readonly Want[]
   leases: readonly Lease[]
   /** What endpoints have, those of nodes that are away among them. */
@@ -108,16 +108,20 @@ export class NetworkLeases {
       && this.#permitted.size === 0
   }
 
-  /** Permitted addresses count as used. */
+  /** Of the range from which it allocates. Permitted addresses count as used. */
   usage(nowMs: number, restMs: number): PoolUsage {
     if (this.#network === null) return { used: 0, resting: 0, capacity: 0 }
-    const subnet = parsePrefix(this.#network.subnet)
+    const { gateway, ipRange, subnet } = this.#network
+    const range = parsePrefix(ipRange ?? subnet)
     const reserved = this.#reservedIn(this.#network)
-    const usage = { used: 0, resting: 0, capacity: capacityOf(subnet) }
-    for (const { first, last } of reserved) usage.used += Number(last - first) + 1
+    const usage = { used: 0, resting: 0, capacity: capacityOfRange(range, parsePrefix(subnet), parseAddress(gateway)) }
+    for (const { first, last } of reserved) {
+      const overlap = Math.min(Number(last), Number(range.last.value)) - Math.max(Number(first), Number(range.first.value))
+      usage.used += Math.max(overlap + 1, 0)
+    }
     for (const lease of this.#leases.byKey.values()) {
       const address = parseAddress(lease.address)
-      if (!subnet.contains(address) || isInRanges(reserved, address)) continue
+      if (!range.contains(address) || isInRanges(reserved, address)) continue
       if (!lease.freed) usage.used += 1
       else if (restsUntilMs(lease, restMs) > nowMs) usage.resting += 1
     }
@@ -207,6 +211,7 @@ export class NetworkLeases {
     const deferred = new Set<string>()
     if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
     const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
+      range: network.ipRange === undefined ? undefined : parsePrefix(network.ipRange),
       gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share, mayBorrow,
       chosen: this.#chosen, reserved: this.#reservedIn(network),
       nowMs, restMs, full: this.#full?.error ?? null })

@@ -16,7 +16,7 @@ import { isOpenToWorkers, type Want, watchServiceWants } from './wants.ts'
 export type LeaseTables = Readonly<{
   networks: Watched<Readonly<{
     name: string; subnet: string; gateway: string; vni: number; attachable: boolean; expose?: boolean | undefined
-    subnet6?: string | undefined
+    subnet6?: string | undefined; ipRange?: string | undefined
   }>>
   leases: Watched<Lease>
   requests: Watched<RequestRow & Readonly<{ hidden: boolean; stamp: bigint }>>
@@ -167,7 +167,7 @@ export class LeaseBook {
     const managers = [...this.#facts.nodes.values()].filter(node => node.role === 'manager')
     const missing = missingManagers(managers).length
     if (network === undefined || missing === 0) return { share: null }
-    return { share: shareOf(networkId, parsePrefix(network.subnet), managers.map(node => node.id), allocator),
+    return { share: shareOf(networkId, parsePrefix(network.ipRange ?? network.subnet), managers.map(node => node.id), allocator),
       mayBorrow: 2 * missing < managers.length }
   }
 

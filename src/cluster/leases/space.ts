@@ -45,6 +45,8 @@ export class ByAddress<T extends Readonly<{ address: string }>> {
 
 type LeaseSpaceParts = Readonly<{
   subnet: Prefix
+  /** Only this part of the subnet is allocated in order. The rest is for those who choose an address. */
+  range?: Prefix | undefined
   gateway: IpAddress
   leases: ByAddress<Lease>
   /** newestOf() the leases */
@@ -155,10 +157,10 @@ export class LeaseSpace {
 
   /** Null if there is none, or if the limit of addresses in use may have been reached. */
   #firstFree(after: IpAddress, share: LeaseSpaceParts['share']): IpAddress | null {
-    const { inUse, leases, subnet } = this.#parts
+    const { inUse, leases, subnet, range = subnet } = this.#parts
     if (Math.max(leases.byKey.size, inUse.byKey.size) + this.#given.size >= POOL_TAKEN_MAX) return null
-    for (let n = 1n; n <= subnet.size; n += 1n) {
-      const address = subnet.first.plus((after.value - subnet.first.value + n) % subnet.size)
+    for (let n = 1n; n <= range.size; n += 1n) {
+      const address = range.first.plus((after.value - range.first.value + n) % range.size)
       if (!this.#mayGive(address) || share?.(address) === false) continue
       const text = address.toString()
       if (!this.#isTaken(text) && this.#restOf(text) <= this.#parts.nowMs) return address
@@ -168,10 +170,10 @@ export class LeaseSpace {
 
   /** Counts all addresses, which the error needs. */
   #fromWholePool(share: LeaseSpaceParts['share']): IpAddress {
-    const { chosen, inUse, leases, nowMs } = this.#parts
+    const { chosen, inUse, leases, nowMs, range } = this.#parts
     const known = [leases, inUse, chosen].flatMap(({ byKey }) => [...byKey.values()].map(({ address }) => address))
     try {
-      return this.#poolOf([...new Set([...known, ...this.#given.keys()])]).allocate(nowMs, share ?? undefined)
+      return this.#poolOf([...new Set([...known, ...this.#given.keys()])]).allocate(nowMs, share ?? undefined, range)
     } catch (error) {
       if (!(error instanceof LimitError)) throw error
       throw this.#full = share === null ? error : new LimitError(
@@ -206,15 +208,16 @@ export class LeaseSpace {
 
   /** The address that was given last in order. */
   #lastOfRows(): IpAddress {
-    const { inUse, newest, share, subnet } = this.#parts
+    const { inUse, newest, share, subnet, range = subnet } = this.#parts
     const last = newest ?? [...inUse.byKey.values()].reduce<AddressInUse | null>((late, one) =>
       late === null || one.stamp > late.stamp ? one : late, null)
     const address = last === null ? subnet.first : parseAddress(last.address)
-    const place = subnet.contains(address) ? address.value - subnet.first.value : 0n
+    const start = range.contains(subnet.first) ? 0n : range.size - 1n
+    const place = range.contains(address) ? address.value - range.first.value : start
     // What the other side gave before it saw the split is just behind the last one that is known
-    // here: so this side goes on half the subnet away.
+    // here: so this side goes on half the range away.
     const isFirstApart = share !== null && newest?.apart !== true
-    return subnet.first.plus(isFirstApart ? (place + subnet.size / 2n) % subnet.size : place)
+    return range.first.plus(isFirstApart ? (place + range.size / 2n) % range.size : place)
   }
 
   #mayGive(address: IpAddress): boolean {

@@ -2,6 +2,7 @@
 // subnet comes from ranges that they do not allocate from.
 import { UsageError } from '../../base/errors.ts'
 import { parseAddress, parsePrefix } from '../../base/ip.ts'
+import { checkRange } from './ipam.ts'
 import { chooseFromPool, type SubnetPool } from './subnet-pool.ts'
 import type { ChosenSubnet, Taken } from './subnets.ts'
 
@@ -24,10 +25,7 @@ export function chooseBridgeSubnet(taken: readonly Taken[], clusterPool?: Subnet
 /** @throws UsageError */
 export function checkBridge({ ipRange, reserved = {} }: Bridge, subnet: string): void {
   const prefix = parsePrefix(subnet)
-  const range = parsePrefix(ipRange ?? subnet)
-  if (range.length < prefix.length || !prefix.contains(range.first)) {
-    throw new UsageError(`address range ${ipRange} is not in subnet ${subnet}; specify a part of the subnet`)
-  }
+  if (ipRange !== undefined) checkRange(ipRange, subnet)
   const outside = Object.values(reserved).find(address => !prefix.hasHost(parseAddress(address)))
   if (outside === undefined) return
   throw new UsageError(`auxiliary address ${outside} is not a host address in subnet ${subnet}; correct or remove it`)

@@ -3,7 +3,7 @@
 // address comes back as late as can be, and never before it has rested: its MAC follows from it
 // (`macOf`), and other hosts still send to the old place for a while.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
-import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
+import { type IpAddress, parseAddress, parsePrefix, type Prefix } from '../../base/ip.ts'
 import type { Range } from '../../base/ranges.ts'
 import { isInRanges } from './permitted.ts'
 
@@ -38,9 +38,22 @@ export function checkPoolSubnet(subnet: Prefix): void {
   }
 }
 
+/** @returns the range in canonical form @throws UsageError unless it is a part of the subnet */
+export function checkRange(ipRange: string, subnet: string): string {
+  const [range, prefix] = [parsePrefix(ipRange), parsePrefix(subnet)]
+  if (range.length >= prefix.length && prefix.contains(range.first)) return String(range)
+  throw new UsageError(`address range ${ipRange} is not in subnet ${subnet}; specify a part of the subnet`)
+}
+
 /** How many addresses a subnet can allocate: all but the network address, the broadcast address and the gateway. */
 export function capacityOf(subnet: Prefix): number {
   return Math.min(Number(subnet.size) - 3, POOL_TAKEN_MAX)
+}
+
+/** The same for a part of the subnet. */
+export function capacityOfRange(range: Prefix, subnet: Prefix, gateway: IpAddress): number {
+  const excluded = [subnet.first, subnet.last, gateway].filter(address => range.contains(address))
+  return Math.min(Number(range.size) - excluded.length, POOL_TAKEN_MAX)
 }
 
 /** The addresses of one subnet. Times are those of one monotonic clock, in milliseconds. */

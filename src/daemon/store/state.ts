@@ -13,6 +13,8 @@ const network = z.object({
   subnet: z.string(),
   /** Only in a dual-stack network: cluster/networks/dual-stack.ts. */
   subnet6: z.string().optional(),
+  /** Of an overlay: the part of the subnet from which addresses are allocated. */
+  ipRange: z.string().optional(),
   gateway: z.string(),
   vni: z.int(),
   mtu: z.int(),

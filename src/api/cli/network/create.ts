@@ -12,6 +12,7 @@ import { addExample, collect } from '../words.ts'
 type Options = {
   driver: 'overlay'
   subnet?: string[]
+  ipRange?: string
   gateway?: string[]
   ipv6?: boolean
   vni?: number
@@ -39,6 +40,7 @@ export function define(command: Command): void {
     .option('-d, --driver <driver>', 'network driver; only "overlay" is supported', 'overlay')
     .option('--subnet <cidr>', 'subnet in CIDR format, one per address family (default: the first /24 from 10.0.1.0/24 '
       + 'that overlaps no network, and no route or address of a node; with --ipv6, also a unique local /64)', collect)
+    .option('--ip-range <cidr>', 'allocate addresses only from this part of the IPv4 --subnet; the rest stays free for chosen ones')
     .option('--gateway <ip>', 'gateway address (default: the first address of the subnet)', collect)
     .option('--ipv6', 'give tasks and VIPs an IPv6 address as well, with the host number of their IPv4 address')
     .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next free one from 4097)',
@@ -60,7 +62,7 @@ export function define(command: Command): void {
       + 'and published ports: see `tapmesh policy create`')
     .option('--expose', 'give every node access, as `tapmesh network expose` does')
     .action(async (name: string, options: Options) => {
-      const { driver, ipv6, vni, mtu, label, internal = false } = options
+      const { driver, ipRange, ipv6, vni, mtu, label, internal = false } = options
       const [subnet, subnet6] = byFamily('--subnet', options.subnet)
       const [gateway, gateway6] = byFamily('--gateway', options.gateway)
       const attachable = options['attachable=false'] !== true
@@ -69,7 +71,7 @@ export function define(command: Command): void {
       if (mtu !== undefined && mtu !== (ofOption.mtu ?? mtu)) {
         throw new UsageError(`--mtu ${mtu} conflicts with --opt ${MTU_OPTION}=${ofOption.mtu}; specify only one of them`)
       }
-      const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
+      const body = { name, driver, subnet, ipRange, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
         ...ofOption, ...options.expose === true && { expose: true }, ...options.ingress === true && { ingress: true },
         ...options.replace === true && { replace: true },
         ...encrypted && { encrypted }, ...(defaultDeny || options.defaultDeny === true) && { defaultDeny: true } }

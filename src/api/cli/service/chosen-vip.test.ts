@@ -101,3 +101,21 @@ test('an ipv4_address that cannot apply is a warning, as in earlier releases', a
   t.is(held.code, 0)
   t.regex(held.stderr, /ignored until the cluster has feature level 8: ipv4_address/)
 })
+
+test('ip_range keeps addresses free for later stacks, and is a warning where it cannot apply', async t => {
+  const { client, deploy, untilVip } = await bench(t)
+  const stack = (network: string, subnet: string, range: string) =>
+    `services: {web: {command: [sleep, '9'], networks: [${network}]}}\n`
+    + `networks: {${network}: {ipam: {config: [{subnet: ${subnet}, ip_range: ${range}}]}}}`
+  t.regex((await deploy(stack('a', '10.10.0.0/24', '10.99.0.0/25'))).stderr,
+    /ip_range.*only as a part of an IPv4 subnet/)
+  await client.setFeatureLevel({ max: 8 })
+  const held = await deploy(stack('b', '10.11.0.0/24', '10.11.0.128/25'))
+  t.like([held, await client.network('s_b')], [{ code: 0 }, { ipRange: undefined }])
+  t.regex(held.stderr, /ignored: ip_range needs feature level 9/)
+  await client.setFeatureLevel({ max: null })
+  t.regex((await deploy(stack('b', '10.11.0.0/24', '10.11.0.128/25'))).stderr,
+    /ignored: ip_range; the existing network/)
+  t.like(await deploy(stack('c', '10.12.0.0/24', '10.12.0.128/25')), { code: 0 })
+  await untilVip('s_web', '10.12.0.128')
+})

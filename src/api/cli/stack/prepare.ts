@@ -1,6 +1,7 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { canonicalIp, Prefix } from '../../../base/ip.ts'
+import { FEATURES } from '../../../cluster/features/level.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
@@ -65,6 +66,7 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   warnings.push(...policies.warnings)
   const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
   const needsLevel = plan.services.some(({ body }) => atLevel(0, body).warnings.length > 0 || choosesVip(body))
+    || plan.networks.some(({ body }) => body.ipRange !== undefined)
   const level = needsLevel ? (await client.featureLevel()).level : Infinity
   const services = inVipOrder(plan.services.map(({ body, place }) => {
     const { request, warnings: ignored } = atLevel(level, withVersions(body, contents))
@@ -74,7 +76,8 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   }), before)
   const changes = {
     networks: distinct(plan.networks, ({ body }) => body.name)
-      .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
+      .filter(({ body }) => !networks.some(({ name }) => name === body.name))
+      .map(planned => rangeAtLevel(level, planned, warnings)),
     contents, policies, before, warnings,
     remove: all.filter(({ name, spec }) => prune && spec.labels[STACK_LABEL] === stack && !wanted.has(name))
       .map(({ name }) => name),
@@ -88,6 +91,15 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
 /** A service keeps its number of replicas unless the file specifies one. A job does not, as in Docker. */
 export function withReplicas(body: NamedService, before: ServiceView | undefined): NamedService {
   return (body.mode ?? 'replicated') !== 'replicated' ? body : { ...body, replicas: body.replicas ?? before?.spec.replicas ?? 1 }
+}
+
+/** Earlier releases ignore `ip_range`, so a cluster at their level only gets a warning. */
+function rangeAtLevel(level: number, planned: Planned<NetworkCreate>, warnings: string[]): Planned<NetworkCreate> {
+  const { body: { ipRange, ...body }, place } = planned
+  if (ipRange === undefined || level >= FEATURES.addressRanges) return planned
+  warnings.push(`${place}: ignored: ip_range needs feature level ${FEATURES.addressRanges}; `
+    + 'run `tapmesh cluster feature-level` to see the nodes to upgrade')
+  return { body, place }
 }
 
 function distinct<T>(all: readonly T[], keyOf: (one: T) => string): T[] {
@@ -155,6 +167,7 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
   const isOwn = existing.labels[STACK_LABEL] === body.labels?.[STACK_LABEL]
   const keys = [
     ...(['subnet', 'gateway'] as const).filter(key => body[key] !== undefined && body[key] !== existing[key]),
+    ...body.ipRange !== undefined && body.ipRange !== existing.ipRange ? ['ip_range'] : [],
     ...(body.ipv6 === true) !== (existing.subnet6 !== undefined) && (isOwn || body.ipv6 === true) ? ['enable_ipv6'] : [],
     ...body.subnet6 !== undefined && String(Prefix.tryParse(body.subnet6)) !== existing.subnet6 ? ['IPv6 subnet'] : [],
     ...body.gateway6 !== undefined && canonicalIp(body.gateway6) !== existing.gateway6 ? ['IPv6 gateway'] : [],

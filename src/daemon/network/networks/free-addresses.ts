@@ -35,7 +35,7 @@ export function addressUsage({ clock, state }: Needs<'clock' | 'state'>,
   network: NetworkView): { range: string; used: number; capacity: number } {
   const { endpoints, exposure, id, ipRange, reserved = {}, scope, subnet } = network
   if (scope === 'swarm' && state.link !== null) {
-    return { range: subnet, ...state.link.records.leaseBook.usageOf(id, clock.wallMs(), 0) }
+    return { range: ipRange ?? subnet, ...state.link.records.leaseBook.usageOf(id, clock.wallMs(), 0) }
   }
   const range = parsePrefix(ipRange ?? subnet)
   const taken = new Set([...endpoints.map(({ address }) => address), ...Object.values(reserved), exposure?.address])

@@ -29,6 +29,8 @@ export function ingressSpecOf({ vni = VNI_INGRESS, ...spec }: NetworkSpec, nodes
         + 'and for each service and task with a published port; specify a larger one, such as a /24',
     )
   }
+  if (spec.ipRange !== undefined)
+    throw new UsageError('the ingress network allocates from its whole subnet; omit the address range')
   if (spec.name === INGRESS_NETWORK) return spec
   checkNetworkName(spec.name)
   return { ...spec, name: INGRESS_NETWORK, labels: { ...spec.labels, [ALIAS_LABEL]: spec.name } }

@@ -39,6 +39,7 @@ import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { endpointView } from '../endpoints/endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
+import { rangeOf } from './address-range.ts'
 import { REPLACE_INGRESS } from './free-addresses.ts'
 import { hostSubnets, overlapsWith, subnetsElsewhere } from './host-subnets.ts'
 import { ingressAliasOf, ingressSpecOf, replacedSubnet } from './ingress-spec.ts'
@@ -282,7 +283,7 @@ export class Networks {
       return { address: named, lease: null }
     }
     const { clock, state } = this.#parts
-    const range = network.bridge?.ipRange
+    const range = network.ipRange ?? network.bridge?.ipRange
     const ofContainers = state.tasks.list()
       .flatMap(({ container }) => container?.networks.find(one => one.network === network.id) ?? [])
     const isRequested = ofContainers.some(one => one.address === wanted.last?.address)
@@ -358,13 +359,15 @@ export class Networks {
       : isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
     const subnets = { name: spec.name, subnet: choice.subnet, ...this.#planIpv6(spec, choice.subnet, taken) }
     if (bridge !== undefined) checkBridge(bridge, choice.subnet)
+    const gateway = gatewayOf(choice.subnet, requestedAddress(subnets, { address: spec.gateway, address6: spec.gateway6 }))
     return {
       id,
       ...bridge && { bridge },
       ...subnets,
+      ...rangeOf(spec, gateway),
       scope: cluster === null ? 'local' : 'swarm',
       createdAt: new Date(this.#parts.clock.wallMs()).toISOString(),
-      gateway: gatewayOf(choice.subnet, requestedAddress(subnets, { address: spec.gateway, address6: spec.gateway6 })),
+      gateway,
       // The managers do not know a bridge network, and would give the next free VNI to an overlay.
       vni: isIngress ? VNI_INGRESS : spec.vni
         ?? (derived || bridge ? deriveVni(bridge ? id : spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
@@ -481,14 +484,15 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
 
 /** What goes into the tables. */
 function sharedRow(network: Omit<NetworkRow, 'mtu'>, spec: Partial<NetworkSpec>): NetworkRow | { sealed: NetworkRow } {
-  const { name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = network
+  const { name, subnet, subnet6, ipRange, gateway, vni, labels, createdAt, attachable, internal } = network
   const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
-    ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true },
+    ...subnet6 !== undefined && { subnet6 }, ...ipRange !== undefined && { ipRange }, ...spec.expose === true && { expose: true },
     ...spec.defaultDeny === true && { defaultDeny: true }, driverOptions: spec.driverOptions }
   return spec.encrypted === true ? { sealed: row } : row
 }
 
-function checkLevel(records: ClusterRecords, { defaultDeny, encrypted, expose, ipv6, name }: NetworkSpec): void {
+function checkLevel(records: ClusterRecords, { defaultDeny, encrypted, expose, ipRange, ipv6, name }: NetworkSpec): void {
+  if (ipRange !== undefined) requireFeature(records, 'addressRanges', `the address range of network "${name}"`)
   if (encrypted === true) requireFeature(records, 'encryption', `encrypted network "${name}"`)
   if (ipv6 === true) requireFeature(records, 'ipv6', `dual-stack network "${name}"`)
   if (defaultDeny === true) requireFeature(records, 'policy', `default-deny network "${name}"`)

@@ -80,6 +80,7 @@ export class SharedNetworks {
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
       ...(subnet6 ?? known?.subnet6) !== undefined && { subnet6 },
+      ...(claim.ipRange ?? known?.ipRange) !== undefined && { ipRange: claim.ipRange },
       ...claim.expose === true || known?.expose === true ? { expose: claim.expose === true } : {},
       ...isDenying || known?.defaultDeny === true ? { defaultDeny: isDenying } : {},
       ...(claim.driverOptions ?? known?.driverOptions) && { driverOptions: claim.driverOptions },

@@ -25,7 +25,7 @@ export const networkShape = z.strictObject({
   gateway: z.string(),
   subnet6: z.string().optional().describe('IPv6 subnet, such as "fd00:1::/64"; absent in an IPv4-only network'),
   gateway6: z.string().optional(),
-  ipRange: z.string().optional().describe('The part of the subnet from which a bridge network allocates addresses'),
+  ipRange: z.string().optional().describe('The part of the subnet from which addresses are allocated'),
   reserved: labels.optional().describe('Addresses of a bridge network that no task gets, by name'),
   vni: z.int().describe("0 for the node's gateway network"),
   mtu: z.int().describe('MTU of task interfaces, in bytes'),
@@ -97,6 +97,8 @@ export interface VtepEntryView extends z.output<typeof vtepEntryShape> {}
 export type NetworkSpec = {
   name: string
   subnet?: string | undefined
+  /** Of an overlay. */
+  ipRange?: string | undefined
   gateway?: string | undefined
   ipv6?: boolean | undefined
   subnet6?: string | undefined

@@ -57,6 +57,11 @@ function conversion(link: ClusterLink, max: HoldLevel | null,
     throw new ConflictError(`these floating addresses cannot return to feature level ${max}: ${following.join(', ')}; `
       + 'remove their services with `tapmesh address update --service-rm`')
   }
+  const ranged = [...records.networks.values()].flatMap(({ ipRange, name }) => ipRange === undefined ? [] : name).sort()
+  if (max !== null && max < FEATURES.addressRanges && ranged.length > 0) {
+    throw new ConflictError(`these networks cannot return to feature level ${max}, because they have an address range: `
+      + `${ranged.join(', ')}; remove them first`)
+  }
   const named = [...records.policies.values()].flatMap(({ spec }) => hasFqdnRule(spec) ? spec.name : []).sort()
   if (max !== null && max < FEATURES.fqdn && named.length > 0) {
     throw new ConflictError(`these policies cannot return to feature level ${max}: ${named.join(', ')}; `

@@ -69,6 +69,8 @@ const plainNetwork = z.object({
   subnet: z.string().max(18),
   /** Only in a dual-stack network. Older releases ignore this. */
   subnet6: z.string().max(43).optional(),
+  /** The part of the subnet from which addresses are allocated. */
+  ipRange: z.string().max(18).optional(),
   gateway: ipv4,
   vni: z.int().min(1).max(0xffffff),
   /** null: as much as the paths between the nodes carry. */

@@ -6,7 +6,7 @@ import { NO_QUOTA } from '../../../../cluster/services/spec/limits.ts'
 import { stackLogOptions } from '../../../options/container.ts'
 import { valueAt } from '../../../values/paths.ts'
 import { spreadsOverLabel, VIP_OPTION } from '../../../options/service.ts'
-import { DEFAULT_DENY } from '../../../values/network-options.ts'
+import { DEFAULT_DENY, rangeIn } from '../../../values/network-options.ts'
 import type { Path } from './mistake.ts'
 import { IGNORED, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from '../../../values/compose.ts'
@@ -55,8 +55,8 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
 const NETWORK_RULES: readonly Rule<Definition<'networks'>>[] = [
   ['ipam.driver', ({ ipam }) => (ipam?.driver ?? 'default') !== 'default', 'addresses are assigned by tapmesh'],
   ['ipam.options', ({ ipam }) => has(ipam?.options), 'addresses are assigned by tapmesh'],
-  ['ipam.config.ip_range', ({ ipam }) => ipam?.config?.some(one => has(one.ip_range)) === true,
-    'addresses are allocated from the whole subnet'],
+  ['ipam.config.ip_range', ({ ipam }) => ipam?.config?.some(one => has(one.ip_range) && rangeIn([one]) === undefined) === true,
+    'it applies only as a part of an IPv4 subnet'],
 ]
 
 const CONTENT_RULES: readonly Rule<Definition<'secrets'>>[] = [

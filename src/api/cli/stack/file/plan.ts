@@ -23,7 +23,7 @@ import { OPTIONS } from '../../../options/table.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
 import { serviceCreate } from '../../../schema/service.ts'
 import { readInput } from '../../../values/input-file.ts'
-import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../../../values/network-options.ts'
+import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf, rangeIn } from '../../../values/network-options.ts'
 import { withValidEntries } from './entry-checks.ts'
 import { type Ignored, ignoredKeys } from './ignored.ts'
 import { attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
@@ -215,8 +215,9 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
   })
   const mtu = mtuOptionOf(options[MTU_OPTION] ?? '0')
   if (mtu === null) names.reject([...where, 'driver_opts', MTU_OPTION], 'must be a whole number')
+  const ipRange = rangeIn(ipam?.config ?? [])
   const body: NetworkCreate = { name: names.of('networks', key), driver: 'overlay', attachable, internal,
-    ...pools, ...ipv6 === true && { ipv6 }, labels: { ...labels, [STACK_LABEL]: names.stack },
+    ...pools, ...ipRange && { ipRange }, ...ipv6 === true && { ipv6 }, labels: { ...labels, [STACK_LABEL]: names.stack },
     ...mtu, ...encrypted && { encrypted }, ...defaultDeny && { defaultDeny } }
   if (checkRequest(networkCreate, body, where, names)) return [{ body, place: names.locate(where) }]
   names.refused.network.push(body.name)
