@@ -30,8 +30,8 @@ async function holders(): Promise<string[]> {
 }
 
 /** Runs `work` while the client connects. @returns the connections that failed */
-async function failedDuring(work: () => Promise<void>): Promise<Outcome[]> {
-  const client = lab.start('client', ...lanClient('--http', '-', GAP_MS, DEADLINE_MS, 80, ADDRESS))
+async function failedDuring(work: () => Promise<void>, port = 80): Promise<Outcome[]> {
+  const client = lab.start('client', ...lanClient('--http', '-', GAP_MS, DEADLINE_MS, port, ADDRESS))
   const untilServed = (sinceMs: number) =>
     until('a new connection succeeds',
       () => outcomesIn(client.stdout).some(({ beganMs, word }) => word === 'ok' && beganMs > sinceMs))
@@ -62,6 +62,9 @@ lab.test('Traefik serves the floating address', async t => {
     '--health-cmd', 'curl -sf http://127.0.0.1:8000/', '--health-interval', '1s', '--health-start-period', '2m', '--',
     DOCKER_CLIENTS.traefik, '--global.checkNewVersion=false', '--entryPoints.web.address=:8000',
     '--providers.file.filename=/run/routes.yml')
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'media', '--constraint', 'node.hostname==node3',
+    '-p', 'mode=host,published=32400,target=80', '--', '/bin/busybox', 'httpd', '-f', '-h', '/run/www')
+  await untilConverged(lab, 'media', 1)
   await untilConverged(lab, 'web', 2)
   await untilConverged(lab, 'traefik', lab.nodes.length)
   await lab.client('node1').createFloatingAddress({ address: ADDRESS })
@@ -69,7 +72,7 @@ lab.test('Traefik serves the floating address', async t => {
   t.equal(await lab.out('client', 'curl', '-sSf', `http://${ADDRESS}/`), 'hello')
 })
 
-lab.test('a rolling update loses no new connection', async t => {
+lab.test('a rolling update loses no new connection, beside a service that is pinned to one node', async t => {
   const before = await untilConverged(lab, 'traefik', lab.nodes.length)
   // A node that has just started takes no address for the time of a lease.
   await pause(LEASE_MS)
@@ -98,4 +101,30 @@ lab.test('a restart of all daemons at once loses no new connection, and leaves t
   t.equal(failed.length, 0, 'failed connections', { first: failed[0], last: failed.at(-1) })
   t.notMatch(monitor.stdout, new RegExp(`^Deleted .* ${ADDRESS}/`, 'm'), 'the holder never released the address')
   t.strictSame(await holders(), [holder])
+})
+
+lab.test('with lbswarm, the Swarm provider loses no request while its backends are updated and scaled down', async t => {
+  const labels = ['enable=true', 'swarm.lbswarm=true', 'http.routers.app.rule=PathPrefix(`/`)',
+    'http.services.app.loadbalancer.server.port=80'].flatMap(label => ['--label', `traefik.${label}`])
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'app', '--replicas', '2', '--network', 'edge',
+    ...labels,
+    '--update-order', 'start-first', '--update-monitor', '1s', '--', 'tapmesh', 'whoami')
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'router', '--network', 'edge', '-p', '8000:80',
+    '--constraint', 'node.hostname==node1', '--mount',
+    'type=bind,source=/var/run/docker.sock,target=/var/run/docker.sock,ro', '--',
+    DOCKER_CLIENTS.traefik, '--global.checkNewVersion=false', '--entryPoints.web.address=:80',
+    '--providers.swarm.exposedByDefault=false', '--providers.swarm.network=edge')
+  await untilConverged(lab, 'app', 2)
+  await until('Traefik routes to the service',
+    async () => (await lab.run('client', 'curl', '-sf', '-m', '5', `http://${ADDRESS}:8000/`)).code === 0)
+  const failed = await failedDuring(async () => {
+    await lab.client('node1').updateService('app', { envAdd: ['VERSION=2'] })
+    await untilUpdate(lab, 'node1', 'app', 'completed')
+    await lab.client('node1').updateService('app', { replicas: 1 })
+    await until('only one task is left',
+      async () =>
+        (await lab.client('node1').serviceTasks('app')).filter(({ state }) => ['running', 'draining'].includes(state))
+          .length === 1)
+  }, 8000)
+  t.equal(failed.length, 0, 'failed requests', { first: failed[0], last: failed.at(-1) })
 })
