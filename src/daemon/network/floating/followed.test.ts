@@ -15,6 +15,8 @@ const SERVICES = {
   own: { replicas: 1, constraints: ['node.id == n3'], port: { hostIp: ADDRESS } },
   foreign: { replicas: 3, port: { hostIp: '192.0.2.99' } },
   web: { replicas: 3, port: { mode: 'ingress' } },
+  admin: { replicas: 1, constraints: ['node.id == n3'], port: { mode: 'ingress' } },
+  stopped: { replicas: 0, port: { mode: 'ingress' } },
 }
 
 function cluster(names: string[]): ClusterRecords {
@@ -35,6 +37,9 @@ const rows: [services: string[], named: string[], losses: string[]][] = [
   [['edge'], [], ['edge sharedPort']],
   [['proxy', 'media', 'agent'], [], ['proxy sharedPort']],
   [['web', 'media'], [], []],
+  [['media', 'agent'], [], ['media singleTask', 'agent singleTask']],
+  [['agent', 'admin'], [], ['agent singleTask']],
+  [['agent', 'stopped'], [], ['agent singleTask']],
   [['foreign', 'media'], [], ['media singleTask']],
   [['proxy', 'own'], [], ['proxy sharedPort', 'own ownPort']],
   [['proxy', 'game', 'own'], ['proxy'], ['proxy ownPort', 'own ownPort']],

@@ -15,14 +15,14 @@ export function isPublishedOn(address: string, ports: readonly PublishedPort[]):
  * @param named the services of `--service`
  */
 export function impedimentsOn(address: string, named: readonly string[],
-  { impediments, services }: PortFacts): Impediment[] {
-  return impediments.flatMap(({ isPinned, ports, service: { id, spec }, ...impediment }): Impediment[] => {
+  { impediments, unpinned }: PortFacts): Impediment[] {
+  return impediments.flatMap(({ isPinned, ports, service: { spec }, ...impediment }): Impediment[] => {
     if (!isPublishedOn(address, ports)) return []
     if (named.includes(spec.name) || ports.some(({ hostIp }) => hostIp === address))
       return [{ ...impediment, loss: 'ownPort' }]
     if (named.length > 0) return []
     if (impediment.kind !== 'task') return [{ ...impediment, loss: 'sharedPort' }]
-    if (isPinned === true && services.some(one => one.id !== id && isPublishedOn(address, one.spec.ports))) return []
+    if (isPinned === true && unpinned.some(one => isPublishedOn(address, one.spec.ports))) return []
     return [{ ...impediment, loss: isPinned === true || spec.replicas === 1 ? 'singleTask' : 'sharedPort',
       isOutage: false }]
   })

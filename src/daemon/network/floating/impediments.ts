@@ -20,8 +20,8 @@ type PortImpediment = Omit<Impediment, 'loss'> & Readonly<{
   isPinned?: boolean
 }>
 
-/** `services` are all that publish a port. */
-export type PortFacts = Readonly<{ services: readonly ServiceFact[]; impediments: readonly PortImpediment[] }>
+/** `unpinned` are the services that publish a port, are not scaled to 0, and may run on several nodes. */
+export type PortFacts = Readonly<{ unpinned: readonly ServiceFact[]; impediments: readonly PortImpediment[] }>
 
 export type NodeFacts = Readonly<{
   self: string
@@ -53,7 +53,11 @@ export function portImpediments(node: NodeFacts): PortFacts {
   const impediments = services.flatMap(
     one => [...missingTask(node, one), ...unreachableTasks(node, one), ...usedPorts(node, one)],
   )
-  return { services, impediments }
+  return { unpinned: services.filter(one => one.spec.replicas !== 0 && !isPinned(node.facts, one)), impediments }
+}
+
+function isPinned({ nodes }: NodeFacts['facts'], { spec: { task: { constraints } } }: ServiceFact): boolean {
+  return constraints.length > 0 && [...nodes.values()].filter(node => meetsAll(constraints, node)).length <= 1
 }
 
 function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFact): PortImpediment[] {
@@ -62,10 +66,7 @@ function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFac
   const ready = readyTasksOf(facts, service.id)
   const own = ready.filter(({ node }) => node === self)
   if (own.some(({ id }) => !isStopping(id))) return []
-  const { constraints } = service.spec.task
-  const isPinned = constraints.length > 0
-    && [...facts.nodes.values()].filter(node => meetsAll(constraints, node)).length <= 1
-  return [{ key: taskKeyOf(service.id), kind: 'task', service, ports, isPinned, isPlanned: own.length > 0,
+  return [{ key: taskKeyOf(service.id), kind: 'task', service, ports, isPinned: isPinned(facts, service), isPlanned: own.length > 0,
     isOutage: own.length === 0 && ready.length > 0,
     text: `has no ready task of service ${service.spec.name}, which publishes a port in host mode` }]
 }
