@@ -66,8 +66,8 @@ function missingTask({ facts, isStopping, self }: NodeFacts, service: ServiceFac
   const ready = readyTasksOf(facts, service.id)
   const own = ready.filter(({ node }) => node === self)
   if (own.some(({ id }) => !isStopping(id))) return []
-  return [{ key: taskKeyOf(service.id), kind: 'task', service, ports, isPinned: isPinned(facts, service), isPlanned: own.length > 0,
-    isOutage: own.length === 0 && ready.length > 0,
+  return [{ key: taskKeyOf(service.id), kind: 'task', service, ports, isPinned: isPinned(facts, service),
+    isPlanned: own.length > 0, isOutage: own.length === 0 && ready.length > 0,
     text: `has no ready task of service ${service.spec.name}, which publishes a port in host mode` }]
 }
 
