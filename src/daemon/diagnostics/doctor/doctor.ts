@@ -32,7 +32,7 @@ export function makeDoctor(parts: Parts): DoctorControl {
         .then(async (checks): Promise<Examined> => ({ node: config.node.name, checks, ...await ownNotes(parts) })),
       ...asked.map(node => examineOther(parts, node, signal)),
     ])
-    return merge([own!, ...rest], [...notesOf(parts), ...renameNotes(config)])
+    return merge([own!, ...rest], notesOf(parts))
   }
   return {
     diagnose,
@@ -51,10 +51,10 @@ async function examine(parts: Parts, isAsked: boolean, signal: AbortSignal): Pro
     { ...parts, status: await parts.statusOf() }, signal)
 }
 
-async function ownNotes({ modules }: Parts): Promise<NodeNotes> {
+async function ownNotes({ config, modules }: Parts): Promise<NodeNotes> {
   const { absences } = await import('./absences.ts')
   const lacking = absences(modules.missing).filter(({ isRequired }) => !isRequired).map(absenceText)
-  return { untestable: untestable(), lacking }
+  return { untestable: untestable(), lacking, naming: renameNotes(config) }
 }
 
 /** The other nodes that can be queried. */

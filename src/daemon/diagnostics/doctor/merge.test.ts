@@ -62,3 +62,8 @@ test("another node's response is validated", t => {
   t.throws(() => readExamined({ checks: [{ name: 1 }] }))
   t.throws(() => readExamined(null))
 })
+
+test('the note on the name of another node is shown', t => {
+  const all = [{ node: 'a', checks: [], ...readNotes({}) }, { node: 'b', checks: [], ...readNotes({ naming: ['b is c'] }) }]
+  t.deepEqual(merge(all, []).notes, ['b is c'])
+})

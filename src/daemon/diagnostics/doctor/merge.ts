@@ -16,10 +16,10 @@ const examined = z.object({ checks: z.array(z.object({
 
 /** Older releases send none. */
 const sentences = z.array(text).max(100).default([])
-const nodeNotes = z.object({ untestable: sentences, lacking: sentences })
+const nodeNotes = z.object({ untestable: sentences, lacking: sentences, naming: sentences })
 
-/** `untestable`: see addons.ts. `lacking`: the optional programs and kernel modules that the node lacks. */
-export type NodeNotes = Readonly<Record<'untestable' | 'lacking', readonly string[]>>
+/** `untestable`: see addons.ts. `lacking`: the optional programs and kernel modules that the node lacks. `naming`: see own-name.ts. */
+export type NodeNotes = Readonly<Record<'untestable' | 'lacking' | 'naming', readonly string[]>>
 
 /** One node's results, or why it could not be queried. It has a `finding` if that is a problem in itself. */
 export type Examined = Readonly<
@@ -52,6 +52,7 @@ export function merge(all: readonly Examined[], notes: readonly string[]): Diagn
   return {
     nodes: looked.map(({ node }) => node).sort(),
     notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not checked: ${one.fault}`] : []),
+      ...looked.flatMap(({ naming = [] }) => naming),
       ...sharedNotes(looked, 'untestable', 'not tested on'), ...sharedNotes(looked, 'lacking', 'note for')],
     checks: [...checks.values()].map(same => ({
       name: same[0]!.name, about: same[0]!.about, findings: findings.get(same[0]!.name) ?? [],
