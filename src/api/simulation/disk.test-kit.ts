@@ -100,6 +100,9 @@ const filesIn = (directory: string): string[] =>
     `${directory}/${name}`
   )
 
+const taskDirectories = (state: string): string[] =>
+  existsSync(`${state}/tasks`) ? readdirSync(`${state}/tasks`).map(name => `${state}/tasks/${name}`) : []
+
 export function breakDisk(host: Host, kind: DiskFault): void {
   repairDisk(host)
   faults.set(host.config.paths.state, { kind, hanging: [] })
@@ -129,7 +132,11 @@ export async function kill(host: Host): Promise<void> {
   const contents = new Map(
     filesIn(state).map(path => [path, { written: readFileSync(path), onDisk: contentOnDisk(path) }]),
   )
+  const [directories, processes] = [new Set(taskDirectories(state)), new Set(host.processes)]
   await silently(host.address, () => host.stop())
+  // The orderly stop lets a start finish that a real kill would have ended.
+  for (const one of host.processes) if (!processes.has(one)) one.signal('SIGKILL')
+  for (const path of taskDirectories(state)) if (!directories.has(path)) rmSync(path, { recursive: true })
   for (const path of filesIn(state)) if (!contents.has(path)) rmSync(path)
   for (const [path, { onDisk, written }] of contents) {
     writeFileSync(path, written, { mode: 0o600 })

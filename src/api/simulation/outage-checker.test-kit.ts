@@ -19,6 +19,8 @@ const SAMPLE_MS = 2000
 const RECOVERY_MS = 30_000
 /** They report what a history has left behind: older copies, replaced changes, and clocks that it has set. */
 const CHECKS_OF_THE_PAST = ['volumes', 'changes', 'clocks']
+/** So does this, about a task that three power cuts have killed. */
+const LOOP_OF_POWER_CUTS = /keeps restarting: .* non-zero exit \(137\)/
 
 /** In this process: how often `doctor` has named a shortfall of each kind. */
 export const verdicts = {
@@ -142,7 +144,10 @@ export class OutageChecker implements Checker {
   async #checkClean(note: (line: string) => void): Promise<string[]> {
     const alarms = await Promise.all(this.#shortfalls.managers.map(async manager => {
       let findings: Finding[] = []
-      await this.#cluster.eventually(async () => (findings = await findingsOn(manager)).length === 0, RECOVERY_MS)
+      await this.#cluster.eventually(async () => {
+        findings = (await findingsOn(manager)).filter(({ text }) => !LOOP_OF_POWER_CUTS.test(text))
+        return findings.length === 0
+      }, RECOVERY_MS)
       return findings.length === 0 ? []
         : `false alarm: the cluster is healthy, but doctor on ${manager.name} reports ${printed(findings)}`
     }))
