@@ -4,8 +4,10 @@ import { table } from '../markdown.ts'
 const SIZES = [
   ['25 nodes, 224 tasks', 'Real daemons that share two cores',
     'Only lost tasks are replaced in [updates, partitions, restarts and overload](../../bench/README.md#benchcluster).'],
+  ['50 nodes, no tasks', 'Real daemons that share two cores',
+    'Too many for two cores: all join, but the daemons then use all CPU time, and keep suspecting up to a quarter of their peers.'],
   ['500 nodes, 700 tasks', 'Simulated, without CPU limits',
-    'The same, except overload, which was not simulated. In an update, a node sends 25 kB for each replaced task.'],
+    'As with 25 nodes, except overload, which was not simulated. In an update, a node sends 25 kB for each replaced task.'],
   ['50,000 tasks with a network and a published port', 'Simulated; two nodes hold all rows',
     'After six updates, the tables have 398,000 rows and take about 310 MB on each node.'],
   ['500 nodes with 50,000 tasks', 'Computed from the rows above; never run',
