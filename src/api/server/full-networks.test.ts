@@ -31,7 +31,7 @@ test('doctor warns before a local network is full, within the range from which i
   ])
 })
 
-test('an overlay allocates from its range, locally and in a cluster, and keeps the rest for chosen VIPs', async t => {
+test('an overlay allocates from its range, locally and in a cluster, and leaves other addresses for chosen VIPs', async t => {
   const daemon = await startTestDaemon(t)
   const { client } = daemon
   await client.createNetwork({ name: 'own', subnet: '10.8.0.0/24', ipRange: '10.8.0.64/26' })
