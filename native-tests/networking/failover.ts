@@ -162,8 +162,12 @@ export class Failover {
     } finally {
       await Promise.all([client.stop(), capture.stop()])
     }
-    const frames = await tsharkFields(Buffer.concat(capture.octets), ['eth.src', 'eth.dst', 'arp.src.proto_ipv4',
-      'ip.src', 'ipv6.src'])
+    const captured = await tsharkFields(Buffer.concat(capture.octets), ['tcp.srcport', 'eth.src', 'eth.dst',
+      'arp.src.proto_ipv4', 'ip.src', 'ipv6.src'])
+    // The data of an open connection passes through the previous holder until the new one has taken it over.
+    const frames = captured.filter(([port]) => ![PORT + 1, PORT + 2].includes(Number(port))).map(fields =>
+      fields.slice(1)
+    )
     const senders = (address: string, isWanted = (_to: string): boolean => true): string[] =>
       frames.filter(([, to, ...sources]) => sources.includes(address) && isWanted(to!))
         .map(([mac]) => this.#nodes.get(mac!) ?? mac!).filter((node, n, all) => node !== all[n - 1])
