@@ -200,7 +200,7 @@ lab.test('the picture works in both languages, and on a phone', async t => {
     for (const part of ['.way ol', '.hop-view']) await page.locator(part).getByText(text).waitFor()
     t.strictSame(await drawn('code'), fields)
     await page.setViewportSize({ width: 390, height: 1600 })
-    await page.waitForFunction('document.documentElement.scrollWidth <= 390')
+    await until('the page fits', () => page.evaluate<boolean>('document.documentElement.scrollWidth <= 390'))
     t.same(await barriersOf(page), [])
     const tops = await Promise.all(['.way li >> nth=1', '.hop-view', '.way li >> nth=2']
       .map(async part => (await page.locator(part).boundingBox())!.y))
