@@ -48,5 +48,7 @@ lab.test('the doctor and the log report every loss', async t => {
     t.match(stdout, `the change to ${object} on node3`)
   }
   t.match(stdout, 'secret keep was removed')
-  t.match(await lab.log('node1'), 'change overwritten by a concurrent change')
+  // The manager that first has both changes resolves them, and the others may receive only its result.
+  const logs = await Promise.all(lab.nodes.map(node => lab.log(node)))
+  t.match(logs.join(''), 'change overwritten by a concurrent change')
 })
