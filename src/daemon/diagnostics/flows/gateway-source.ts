@@ -51,8 +51,11 @@ export class GatewaySource {
   /** When each of the two started. */
   #listedWallMs = 0
   #listingWallMs: number | null = null
-  /** The connections that started during the first listing, and so are already counted. */
-  readonly #earlyIds = new Set<number>()
+  /**
+   * Until the second listing ends, the connections that the first one takes for older than the collection, and with null
+   * those that an event has counted. The event of a new connection can come before or after its entry.
+   */
+  #early: Map<number, Listed | null> | null = new Map()
   #nextListMs = 0
 
   constructor(parts: SourceParts) {
@@ -127,7 +130,9 @@ export class GatewaySource {
     for (const connection of connections) {
       const { change, hasReply, id } = connection
       if (change === 'new') {
-        if (this.#listed === null && this.#earlyIds.size < EARLY_IDS_MAX) this.#earlyIds.add(id)
+        const listed = this.#early?.get(id)
+        if (listed != null) listed.uncounted -= 1
+        this.#noteEarly(id, null)
         const edge = edgeOf(connection)
         const key = `${keyOf(edge)} ${edge.originalPort}`
         let tally = tallies.get(key)
@@ -190,7 +195,10 @@ export class GatewaySource {
       const key = `${keyOf(edge)} ${hasReply}`
       const listed = this.#listing.get(key) ?? { edge, hasReply, expiryMs: 0, uncounted: 0 }
       listed.expiryMs = Math.max(listed.expiryMs, nowMs + timeoutSeconds * 1000)
-      if (this.#listed === null && connection.isOpen && !this.#earlyIds.has(connection.id)) listed.uncounted += 1
+      if (this.#listed === null && connection.isOpen && !this.#early!.has(connection.id)) {
+        listed.uncounted += 1
+        this.#noteEarly(connection.id, listed)
+      }
       if (this.#listing.size < (hasReply ? 2 : 1) * NODE_FLOWS_MAX) this.#listing.set(key, listed)
     }
     if (!isComplete) return
@@ -209,12 +217,16 @@ export class GatewaySource {
       if (before.uncounted > 0) flows.add(sighting, before.uncounted, this.#listedWallMs)
       else flows.touch(sighting, this.#listedWallMs)
     }
+    if (this.#listed !== null) this.#early = null
     this.#listed = this.#listing
     this.#listedWallMs = this.#listingWallMs
     this.#listing = new Map()
     this.#listingWallMs = null
-    this.#earlyIds.clear()
     this.#nextListMs = nowMs + LIST_PAUSE_MS
+  }
+
+  #noteEarly(id: number, listed: Listed | null): void {
+    if (this.#early !== null && this.#early.size < EARLY_IDS_MAX) this.#early.set(id, listed)
   }
 
   /** null: no local task takes part, or the packet workers see the connection too. */
