@@ -77,7 +77,10 @@ export const MODULES = {
     without: 'policies are enforced on egress, but do not report the connections there' },
   conntrack: { modules: ['nf_conntrack_netlink'],
     without: '`tapmesh flows` omits egress, and old NAT entries stay until they expire' },
-  redirect: { modules: ['sch_ingress', 'cls_u32', 'act_mirred'], without: 'published ports are not served on ::1' },
+  redirect: { modules: ['sch_ingress', 'cls_u32', 'act_mirred'],
+    without:
+      'published ports are not served on ::1, and containers on bridge networks and tasks with ports in host mode '
+      + 'have a further interface' },
 } as const satisfies Record<string, ModuleNeed>
 
 export type ModuleId = keyof typeof MODULES

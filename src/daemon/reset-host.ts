@@ -10,7 +10,7 @@ import { CLUSTER_PORTS_TABLE } from './network/cluster-ports/rules.ts'
 import { EGRESS_TABLES } from './network/egress/rules.ts'
 import { EXPOSURE_TABLES } from './network/exposure/rules.ts'
 import { openHostKernel } from './network/host/kernel.ts'
-import { isOwnDevice } from './network/host/names.ts'
+import { EXPOSED_BRIDGES_TABLE, isOwnDevice } from './network/host/names.ts'
 import type { HostFeature } from './network/host/plan.ts'
 import { HostReconciler } from './network/host/reconciler.ts'
 import { openHostRecord } from './network/host/record.ts'
@@ -27,9 +27,10 @@ const REMOVALS: readonly HostFeature[] = [
   {
     name: 'egress',
     plan: (host, family) => ({
-      loops: { destination: null, table: MAIN_TABLE },
+      loops: { destinations: [], table: MAIN_TABLE },
       obsolete: {
         devices: [...host.deviceNames].filter(isOwnDevice),
+        rules: host.rules[family].filter(({ table }) => table === EXPOSED_BRIDGES_TABLE),
         tables: [EGRESS_TABLES[family], EXPOSURE_TABLES[family], POLICY_TABLE, CLUSTER_PORTS_TABLE],
       },
     }),

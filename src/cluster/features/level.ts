@@ -94,6 +94,8 @@ export const FEATURES = {
   floatingServices: 9,
   /** Overlay networks that allocate from a part of their subnet. An older allocator would use all of it. */
   addressRanges: 9,
+  /** Tasks whose egress interface also carries an endpoint. It concerns only their node, so only a hold prevents it. */
+  sharedInterfaces: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

@@ -23,7 +23,7 @@ import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
 import { emptyState, type NetworkRecord, settings, type State, TABLES, type TaskRecord } from './state.ts'
 import type { RowKind, StateWriter } from './table.ts'
 import { hasEnded } from './task-phase.ts'
-import { issuesOf } from './task-record.ts'
+import { issuesOf, sharedNetworkOf } from './task-record.ts'
 import { WalSync } from './wal-sync.ts'
 
 export const STATE_OCTETS_MAX = 64 << 20
@@ -37,7 +37,7 @@ const STATE_DB: DatabaseKind = {
   // Format 2: it has a record that an older daemon would not adopt, or whose options it would ignore: see isNewer().
   // Format 3: the same for options of feature level 5.
   // Format 4: it has a guest, whose shared network namespace an older daemon would configure as the guest's own.
-  formatMax: 4,
+  formatMax: 5,
   schema:
     'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
   remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
@@ -293,18 +293,21 @@ export class StateFile implements StateWriter {
 /** A bridge network, a container in any state, or a running task that is paused or has options above feature level 3. */
 function isNewer(record: TaskRecord | NetworkRecord): boolean {
   if ('vni' in record) return record.bridge !== undefined
-  if (record.container !== undefined) return true
+  if (record.container !== undefined || sharesInterface(record)) return true
   return !hasEnded(record)
     && (record.paused === true || newerOptionsIn(record).length > 0 || hasLaterOption(record) || isGuest(record))
 }
 
 const isGuest = (record: TaskRecord | NetworkRecord): boolean => !('vni' in record) && record.networkContainer !== undefined
 
+const sharesInterface = (record: TaskRecord | NetworkRecord): boolean =>
+  !('vni' in record) && sharedNetworkOf(record) !== undefined
+
 /** Level 4 adopts a task with any number of networks. */
 const hasLaterOption = (record: TaskRecord | NetworkRecord): boolean => !('vni' in record) && laterFeatures(record).size > 0
 
 const formatOf = (record: TaskRecord | NetworkRecord): number =>
-  !isNewer(record) ? 1 : isGuest(record) ? 4 : hasLaterOption(record) ? 3 : 2
+  !isNewer(record) ? 1 : sharesInterface(record) ? 5 : isGuest(record) ? 4 : hasLaterOption(record) ? 3 : 2
 
 const newerRecords = ({ networks, tasks }: State): (TaskRecord | NetworkRecord)[] => [...networks, ...tasks].filter(isNewer)
 

@@ -30,13 +30,17 @@ const endpoint = z.object({
   ...endpointNames.shape,
 })
 
-/** The end of a task in the gateway network. */
+/** The egress interface of a task. */
 const plug = z.object({
   interface: z.string(),
   address: z.string(),
   mac: z.string(),
   /** The host's end of it. */
   device: z.string(),
+  /** It is also the task's interface in the bridge network with this ID, and has that address. */
+  bridge: z.string().optional(),
+  /** It also carries the task's endpoint in the ingress network, which has this ID. */
+  ingress: z.string().optional(),
 })
 
 export const taskService = z.object({
@@ -170,6 +174,16 @@ export type EndpointRecord = Readonly<z.output<typeof endpoint>>
 export type KeeperRecord = z.output<typeof keeper>
 export type PlugRecord = z.output<typeof plug>
 export type TaskRecord = Readonly<z.output<typeof taskRecord>>
+
+/** The ID of the network whose endpoint shares the task's egress interface: see network/attachment/shared-interface.ts. */
+export function sharedNetworkOf({ wayOut }: Partial<Pick<TaskRecord, 'wayOut'>>): string | undefined {
+  return wayOut?.bridge ?? wayOut?.ingress
+}
+
+export function hasTapOnHost(task: Partial<Pick<TaskRecord, 'routed' | 'wayOut'>>,
+  { network }: Partial<Pick<EndpointRecord, 'network'>>): boolean {
+  return task.routed === true || (network !== undefined && network === sharedNetworkOf(task))
+}
 
 export function issuesOf({ issues }: z.ZodError): string {
   return issues.slice(0, 3).map(({ message, path }) => `${path.join('.')}: ${message}`).join('; ')

@@ -37,6 +37,7 @@ import { flowHash, type Frame, isIpv6, parseFrame, resetFrame } from '../frame.t
 import { clampFromPort, hasSyn } from '../mss.ts'
 import { enforceMtu } from '../mtu.ts'
 import { switchArp } from '../neighbour-suppression.ts'
+import { isForRouter, nextHop } from '../router.ts'
 import { deliverBundled } from '../offload/gro.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { maySend } from '../policy/guard.ts'
@@ -148,7 +149,8 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
     if (suppressesReport(plane)) return
     if (!isIpv6(frame) || !hasIpv6(tables, network)) return drop(plane, DROP_INGRESS_APART)
   }
-  const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
+  const station = isForRouter(frame) ? nextHop(plane, network)
+    : findStation(tables, network, frame.destinationHigh, frame.destinationLow)
   const place = station < 0 ? NOWHERE : stationWord(tables, station, STATION_PLACE)
   if (place !== PLACE_HOST && place !== PLACE_GATEWAY && (place >= 0 || place <= NOWHERE || isBalanced(tables, station))) {
     return drop(plane, DROP_INGRESS_APART)

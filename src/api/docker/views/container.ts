@@ -25,7 +25,7 @@ export function containerConfig({ hostname, image, labels, stdin, tty, user }: T
 }
 
 /** @param idOf the ID of the network of an interface, if it is known */
-export function containerNetworks({ endpoints, hostNetwork, networkContainer }: TaskView,
+export function containerNetworks({ endpoints, hostNetwork, networkContainer, wayOut }: TaskView,
   idOf: (device: string) => string | undefined = () => '') {
   if (hostNetwork === true && networkContainer === undefined) {
     return { [HOST_NETWORK]: { NetworkID: HOST_NETWORK_ID, IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0,
@@ -34,7 +34,7 @@ export function containerNetworks({ endpoints, hostNetwork, networkContainer }: 
   return Object.fromEntries(endpoints.map(({ address, address6, interface: device, mac, network, prefix, prefix6 }) => [network, {
     NetworkID: idOf(device) ?? '',
     IPAMConfig: { IPv4Address: address, ...address6 !== undefined && { IPv6Address: address6 } },
-    Gateway: '', IPAddress: address, IPPrefixLen: prefix, GlobalIPv6Address: address6 ?? '',
+    Gateway: wayOut?.network === network ? wayOut.gateway : '', IPAddress: address, IPPrefixLen: prefix, GlobalIPv6Address: address6 ?? '',
     ...prefix6 !== undefined && { GlobalIPv6PrefixLen: prefix6 }, MacAddress: mac,
   }]))
 }

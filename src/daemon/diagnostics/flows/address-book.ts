@@ -5,7 +5,8 @@ import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import { parseTaskName, shortTaskName } from '../../../cluster/services/task-names.ts'
-import { address6Of, gateway6Of, gatewayOf } from '../../network/networks/gateway-subnet.ts'
+import { addressesOnHost } from '../../network/networks/plugs.ts'
+import { gateway6Of, gatewayOf } from '../../network/networks/gateway-subnet.ts'
 import type { Needs } from '../../network/parts.ts'
 import { INGRESS_TASK, isHostRow, namedTaskKey, ownerOf } from '../../store/records/shapes.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
@@ -88,11 +89,12 @@ export class AddressBook {
 
   /** An address that is not in an overlay network. */
   outside(address: string): End {
-    const { plane: { underlay }, state: { wayOut } } = this.#parts
+    const { plane: { underlay }, state: { networks, wayOut } } = this.#parts
     const node = this.#nodes.get(address)
     if (node !== undefined) return { view: endView('node', node, { node, address }) }
     const gateway = wayOut && (address.includes(':') ? gateway6Of(wayOut) : gatewayOf(wayOut)).address
     const isOwn = [underlay.address, underlay.address6, gateway, '::1'].includes(address) || address.startsWith('127.')
+      || networks.list().some(one => one.bridge && [one.gateway, ipv6Of(one, one.gateway)].includes(address))
     return isOwn ? this.#thisNode(address) : { view: endView('outside', address, { address }) }
   }
 
@@ -122,21 +124,10 @@ export class AddressBook {
     }
   }
 
-  /** Those on the task's veth pair. */
-  hostAddressesOf(task: TaskRecord): string[] {
-    const { networks, wayOut } = this.#parts.state
-    if (task.routed !== true)
-      return task.wayOut && wayOut ? [task.wayOut.address, address6Of(wayOut, task.wayOut.address)] : []
-    return task.endpoints.flatMap(({ address, network: id }) => {
-      const network = networks.get(id)
-      return [address, (network && ipv6Of(network, address)) ?? []].flat()
-    })
-  }
-
   #keysOf(task: TaskRecord | undefined): string[] {
     return task === undefined ? []
       : [...task.endpoints.map(({ address, network }) => `${network} ${address}`),
-        ...this.hostAddressesOf(task).map(address => `${HOST} ${address}`)]
+        ...addressesOnHost(this.#parts.state, task).map(address => `${HOST} ${address}`)]
   }
 
   #taskView(fullName: string, node: string, labels: Labels, serviceId = ''): FlowEndView {

@@ -5,12 +5,15 @@
 import { messageOf } from '../../../base/errors.ts'
 import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { putLast } from '../../../base/lru.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
 import { areConntrackEventsOff } from '../../../kernel/device/sysctl.ts'
 import type { TrackedConnection } from '../../../kernel/firewall/conntrack-message.ts'
 import { type ConntrackWatch, watchConntrack } from '../../../kernel/firewall/conntrack-watch.ts'
+import { addressesOnHost } from '../../network/networks/plugs.ts'
 import type { LoggedAttempt } from '../../network/policy/gateway-log.ts'
 import type { NetworkRecord } from '../../store/state.ts'
+import type { KnownEnd } from './address-book.ts'
 import { type End, protocolName, type Sighting } from './ends.ts'
 import { NODE_FLOWS_MAX, UNANSWERED_MS } from './limits.ts'
 import type { SourceParts } from './source.ts'
@@ -71,7 +74,7 @@ export class GatewaySource {
     this.#stopWatching = parts.state.tasks.watch((_, task) => {
       if (task === undefined) return
       this.#use(watch => {
-        for (const address of parts.book.hostAddressesOf(task)) watch.include(address)
+        for (const address of addressesOnHost(parts.state, task)) watch.include(address)
       })
     })
   }
@@ -245,7 +248,7 @@ export class GatewaySource {
       && [source, destination].some(end => end !== from && end !== to && !(end.view.kind === 'node' && isLocal(end)))
     const isBalanced = to === undefined && isLocal(destination)
       && book.published(protocol, edge.destination, port ?? 0) !== undefined
-    if (denied === undefined && (isTunneled || isBalanced)) return null
+    if (denied === undefined && (isTunneled || isBalanced || this.#isHostAccess(edge, from, to))) return null
     const direction = denied ?? this.#audited.get(keyOf(edge)) ?? 'egress'
     const selected = direction === 'egress' ? source : destination
     const isAudited = denied === undefined && this.#audited.has(keyOf(edge))
@@ -265,6 +268,18 @@ export class GatewaySource {
       direction: isMarked ? direction : null,
       policies: isMarked ? policiesOf(selected, direction) : [],
     }
+  }
+
+  /** Whether it passes through the host's own endpoint in an exposed bridge network. */
+  #isHostAccess({ destination, originalPort, protocol }: Edge, from: KnownEnd | undefined,
+    to: KnownEnd | undefined): boolean {
+    const { exposures, networks, tasks } = this.#parts.state
+    const task = tasks.get((to ?? from)!.owner.taskId)
+    const id = task?.wayOut?.bridge ?? ''
+    const exposure = exposures.get(id)
+    if (exposure === undefined) return false
+    if (to === undefined) return [exposure.address, ipv6Of(networks.get(id)!, exposure.address)].includes(destination)
+    return task!.boundPorts?.some(one => one.protocol === protocol && one.published === originalPort) !== true
   }
 
   #named(end: End, taskId: string): End {

@@ -153,6 +153,15 @@ async function simulateOn(parts: Parts, name: string, request: SimulationRequest
   }
 }
 
+function containerPortAt({ state }: Parts, { protocol, to, toPort }: PacketSpec['packet']): Readonly<
+  { name: string; target: number }
+> | undefined {
+  return state.tasks.list().flatMap(({ boundPorts = [], name }) => boundPorts.map(port => ({ ...port, name })))
+    .find(({ hostIp = '0.0.0.0', ...port }) =>
+      port.protocol === protocol && port.published === toPort && familyOf(to) === 4 && ['0.0.0.0', to].includes(hostIp)
+    )
+}
+
 /** The result for a packet that bypasses the packet path; null for any other packet. */
 async function withoutPacketPath(parts: Parts, { isFromHost, isOutside, node, packet, vni }: PacketSpec,
   resolver: NameResolver): Promise<TraceView | null> {
@@ -175,6 +184,14 @@ async function withoutPacketPath(parts: Parts, { isFromHost, isOutside, node, pa
     return withEgressCheck(view, node, response.egress, resolver.restricting(vni, packet.from, 'egress'),
       response.expiredName,
       resolver)
+  }
+  const forwarded = isOutside || node !== parts.config.node.name ? undefined : containerPortAt(parts, packet)
+  if (forwarded !== undefined) {
+    const { name, target } = forwarded
+    const outcome =
+      `would be forwarded by the kernel of ${node} to port ${target} of container ${name}, unless a policy denies it`
+    return { ...view, title: `${view.about}: ${outcome}`, outcome,
+      ...nextStepFields({ words: ['tapmesh', 'flows', name], node }, resolver.names.node) }
   }
   const isUnchecked = response === null && (parts.state.link?.records.policies.size ?? 0) > 0
   const outcome = isOutside

@@ -8,7 +8,6 @@ import { INGRESS_SUBNET6 } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { deleteFlows, type Flow } from '../../../kernel/firewall/conntrack.ts'
-import { NftTables } from '../../../kernel/firewall/nft-tables.ts'
 import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
 import { startIn, withNetns } from '../../../kernel/namespace/netns.ts'
 import { setLink } from '../../../kernel/netlink/link.ts'
@@ -16,29 +15,26 @@ import { MAIN_TABLE } from '../../../kernel/netlink/route.ts'
 import { addRule, deleteRule, rules } from '../../../kernel/netlink/rule.ts'
 import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
-import type { PlugRecord, TaskRecord } from '../../store/state.ts'
-import { device, field, MASQUERADE, match, meta, NftTable, PRIORITY_FILTER,
-  PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { device, field, MASQUERADE, match, meta, PRIORITY_FILTER } from '../host/nft-rules.ts'
 import { gateway6Of, gatewayOf } from '../networks/gateway-subnet.ts'
 import type { Needs } from '../parts.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { type DatagramPort, datagramPorts, EGRESS_GROUP, isDatagramRule,
   KNOWN_ROUTES } from '../endpoints/ingress-routes.ts'
+import { PORT_NAT, publishedSourceRules, writePortNat } from './port-nat.ts'
 
-const TABLE = new NftTable('inet', 'tapmesh_udp')
 /** It precedes the rules of ingress-routes.ts. Neither wg-quick nor Tailscale uses this bit. */
 const EGRESS_RULE = { priority: 98, table: MAIN_TABLE, withMark: 0x1000_0000 }
 const RP_FILTER_LOOSE = 2
-
-/** The rules and the fingerprint of the last write, by the task's egress interface. A write starts a process. */
-const written = new WeakMap<PlugRecord, string>()
 
 /** Call it after the task has its egress interface, and before routeDatagrams(). */
 export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'>, task: TaskRecord,
   hasIpv6: boolean): Promise<void> {
   const endpoint = task.endpoints.find(({ network }) => state.networks.get(network)?.vni === VNI_INGRESS)
   const [netns, plug, ports] = [netnsOf(task), task.wayOut, datagramPorts(state, task)]
-  if (endpoint === undefined || plug === null || ports === null || state.wayOut === null) return
+  if (endpoint === undefined || plug === null || plug.ingress !== undefined || ports === null || state.wayOut === null)
+    return
   const gateways = [gatewayOf(state.wayOut), ...hasIpv6 ? [gateway6Of(state.wayOut)] : []]
   const wanted = gateways.flatMap(({ address, subnet }) => [
     { ...EGRESS_RULE, family: familyOf(address) },
@@ -56,7 +52,7 @@ export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'
       // A task of an earlier release has clients that conntrack has not seen. Its replies to them would be diverted.
       if (!isDiverted && (ports.length === 0 || present.some(isDatagramRule))) return
       if (ports.length === 0) {
-        await startIn(netns, () => changeNft(TABLE.removal()))
+        await startIn(netns, () => changeNft(PORT_NAT.removal()))
         for (const rule of wanted) await deleteRule(rt, rule)
         return
       }
@@ -64,32 +60,13 @@ export async function divertFirstDatagrams({ log, state }: Needs<'log' | 'state'
       await setLink(rt, plug.interface, { group: EGRESS_GROUP })
       // Responses arrive here for the ingress address, whose routes use the other interface.
       withNetns(netns, () => writeSysctl(['ipv4', 'conf', plug.interface, 'rp_filter'], RP_FILTER_LOOSE))
-      const hasChanged = await writeTable(netns, plug, diversionRules(ports, endpoint.interface, plug.interface))
+      const hasChanged = await writePortNat(netns, plug, diversionRules(ports, endpoint.interface, plug.interface))
       if (hasChanged && task.complete) await startIn(netns, () => deleteFlows(flow => lacksNat(flow, endpoint.address)))
     })
   } catch (err) {
     log.warn({ err, task: task.name },
       'failed to set up NAT in the task; it can only reply from its published UDP ports')
   }
-}
-
-/** It changes when the task changes or flushes the table, as the start scripts of VPN servers do. */
-export async function diversionFingerprint(netns: string): Promise<string | undefined> {
-  const tables = new NftTables(TABLE.name)
-  try {
-    return (await startIn(netns, () => tables.read())).get(TABLE.label)?.fingerprint
-  } finally {
-    tables.close()
-  }
-}
-
-/** Returns false if the table has these rules already. */
-async function writeTable(netns: string, plug: PlugRecord, commands: readonly NftCommand[]): Promise<boolean> {
-  const current = async (): Promise<string> => JSON.stringify([commands, await diversionFingerprint(netns)])
-  if (written.get(plug) === await current()) return false
-  await startIn(netns, () => changeNft(commands))
-  written.set(plug, await current())
-  return true
 }
 
 /** A conversation that the task started while the table was missing. Its retries would keep the entry alive. */
@@ -99,20 +76,15 @@ function lacksNat({ hasReply, protocol, reply: { destination } }: Flow, ingressA
 }
 
 function diversionRules(ports: readonly DatagramPort[], ingress: string, egress: string): NftCommand[] {
-  const sport = field('sport', 'udp')
-  const isFromPort = match('==', sport, { set: ports.map(({ target }) => target) })
+  const isFromPort = match('==', field('sport', 'udp'), { set: ports.map(({ target }) => target) })
   const isOwn = [device('oifname', ingress), match('==', { ct: { key: 'direction' } }, 'original')]
   const divert = { mangle: { key: meta('mark'), value: { '|': [meta('mark'), EGRESS_RULE.withMark] } } }
   return [
-    ...TABLE.flush(),
-    TABLE.chain('output', 'route', PRIORITY_FILTER),
-    TABLE.rule('output', 'conversations that the task starts', ...isOwn, isFromPort, divert),
-    TABLE.rule('output', 'ICMP errors about them', ...isOwn, match('in', { ct: { key: 'status' } }, 'snat'), divert),
-    TABLE.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
-    ...ports.filter(({ published, target }) => published !== target).map(({ published, target }) =>
-      TABLE.rule('postrouting', 'use the published port', device('oifname', egress), match('==', sport, target),
-        { masquerade: { port: published } })
-    ),
-    TABLE.rule('postrouting', 'use the egress address', device('oifname', egress), isFromPort, MASQUERADE),
+    ...PORT_NAT.flush(),
+    PORT_NAT.chain('output', 'route', PRIORITY_FILTER),
+    PORT_NAT.rule('output', 'conversations that the task starts', ...isOwn, isFromPort, divert),
+    PORT_NAT.rule('output', 'ICMP errors about them', ...isOwn, match('in', { ct: { key: 'status' } }, 'snat'), divert),
+    ...publishedSourceRules(ports, egress),
+    PORT_NAT.rule('postrouting', 'use the egress address', device('oifname', egress), isFromPort, MASQUERADE),
   ]
 }

@@ -3,8 +3,10 @@
 import { parsePrefix } from '../../../base/ip.ts'
 import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import { deleteNetns } from '../../../kernel/namespace/netns.ts'
+import type { NodeState } from '../../store/node-state.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { withApplied } from '../endpoints/applied.ts'
+import { hasTapOnHost } from '../../store/task-record.ts'
+import { type Applied, withApplied } from '../endpoints/applied.ts'
 import { answerDatagrams, configureEndpoint, dropAddress, netnsOf, openTap, removeTap, setEndpointMtu,
   type TaskPort } from '../endpoints/endpoints.ts'
 import { routeMulticast } from '../endpoints/multicast.ts'
@@ -12,6 +14,7 @@ import type { Needs } from '../parts.ts'
 import { configureRouted, openRouted, removeRouted, updateRouted } from '../routed/devices.ts'
 import { ensureGiven, ensureOwn, isAbandoned, leaveGiven, restoreFromPath, restoreFromTaps,
   restoreOwn } from './netns.ts'
+import { configureShared, openShared } from './shared-interface.ts'
 import { type AttachmentParts, attachAndRepair, openTaps, release, type Steps } from './steps.ts'
 import { vethOf } from '../host/names.ts'
 
@@ -45,8 +48,15 @@ export function attachmentOf(task: TaskRecord): AttachmentKind {
 
 const OWN_STEPS: Steps = {
   prepare: async (parts, task) => ensureOwn(parts, task),
-  open: async ({ plane }, { endpoint, task }) => openTap(netnsOf(task), endpoint, plane.tapKind),
-  configure: (_, { endpoint, network, task }, applied) => configureEndpoint(netnsOf(task), endpoint, network, applied),
+  open: async ({ plane }, { endpoint, task }) =>
+    hasTapOnHost(task, endpoint) ? openShared(task, plane.tapKind) : openTap(netnsOf(task), endpoint, plane.tapKind),
+  configure: ({ state }, port, applied) => configureOwn(state, port, applied),
+}
+
+function configureOwn(state: NodeState, port: TaskPort, applied: Applied): Promise<void> {
+  const { endpoint, network, task } = port
+  return hasTapOnHost(task, endpoint) ? configureShared(state, port, applied)
+    : configureEndpoint(netnsOf(task), endpoint, network, applied)
 }
 
 /** A namespace that tapmesh creates, with a TAP for each endpoint. The TAPs disappear with it, unless a guest keeps it. */
@@ -65,13 +75,16 @@ const OWN: AttachmentKind = {
     return true
   },
   setMtu: ({ state }, { endpoint, network, task }) =>
-    withApplied(state, task, applied => setEndpointMtu(netnsOf(task), endpoint, network, applied)),
+    withApplied(state, task,
+      applied =>
+        hasTapOnHost(task, endpoint) ? configureShared(state, { endpoint, network, task }, applied)
+          : setEndpointMtu(netnsOf(task), endpoint, network, applied)),
   async setAddress(parts, { endpoint, network, task }, before) {
     for (const cidr of [`${before}/${parsePrefix(network.subnet).length}`, ipv6CidrOf(network, before)]) {
       if (cidr !== null) await dropAddress(netnsOf(task), endpoint.interface, cidr)
     }
     await withApplied(parts.state, task, async applied => {
-      await configureEndpoint(netnsOf(task), endpoint, network, applied)
+      await configureOwn(parts.state, { endpoint, network, task }, applied)
       await answerDatagrams(parts, task)
       await routeMulticast(parts, task, applied)
     })

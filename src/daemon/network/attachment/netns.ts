@@ -17,6 +17,7 @@ import { checkNoDevice } from '../../../overlay/interfaces.ts'
 import { removeNameRules } from '../dns/sockets.ts'
 import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { hasTapOnHost } from '../../store/task-record.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
@@ -67,7 +68,7 @@ export function restoreFromTaps(parts: Parts, task: TaskRecord): boolean {
   if (pid !== null && pidStart !== null && isProcess(pid, pidStart)) {
     return nameAgain(parts, task, `/proc/${pid}/ns/net`)
   }
-  for (const { portId } of task.endpoints) {
+  for (const { portId } of task.endpoints.filter(one => !hasTapOnHost(task, one))) {
     const queue = parts.state.taps.get(portId)?.fds[0]
     const fd = queue === undefined ? null : openNetnsOfTap(queue)
     if (fd === null) continue

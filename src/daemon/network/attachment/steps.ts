@@ -16,7 +16,8 @@ import { routeMulticast } from '../endpoints/multicast.ts'
 import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
 import type { Needs } from '../parts.ts'
 import type { Drift } from './drift.ts'
-import { diversionFingerprint, divertFirstDatagrams } from './first-datagrams.ts'
+import { divertFirstDatagrams } from './first-datagrams.ts'
+import { portNatFingerprint } from './port-nat.ts'
 import { setNetworkSysctls } from './sysctls.ts'
 
 export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
@@ -73,7 +74,8 @@ async function repairIfNeeded(parts: AttachmentParts, task: TaskRecord, repair: 
     return [endpoint, state.taps.has(endpoint.portId), network && plane.inUse(network)]
   })
   const udpPorts = datagramPorts(state, task)
-  const wanted = [ports, udpPorts, udpPorts?.length ? await diversionFingerprint(netns) : null, egress.inputsOf(task),
+  const hasPortNat = Boolean(udpPorts?.length) || task.wayOut?.ingress !== undefined
+  const wanted = [ports, udpPorts, hasPortNat ? await portNatFingerprint(netns) : null, egress.inputsOf(task),
     task.guests]
   const hasRun = await drift.repairIfNeeded(netns, netnsInode(`${NETNS_DIRECTORY}/${netns}`), wanted, async () => {
     await repair()

@@ -5,7 +5,7 @@ import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { Forwarding } from '../../../overlay/forwarding/forwarding.ts'
 import type { Network } from '../../../overlay/forwarding/values.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import { networkMtu } from '../endpoints/mtu.ts'
+import { mtuInUse } from '../endpoints/mtu.ts'
 import { hasIpv6Vteps } from './families.ts'
 
 export class NetworkValues {
@@ -43,7 +43,7 @@ export class NetworkValues {
     const { encrypted: isEncrypted = false, gateway, scope, subnet, vni } = network
     const isIngress = vni === VNI_INGRESS
     const isIpv6 = hasIpv6Vteps(this.#state, this.#underlayAddress, network)
-    return { vni, mtu: networkMtu(network.mtu, this.#underlayMtu, pathMtu, isEncrypted, isIpv6), subnet,
+    return { vni, mtu: mtuInUse(network, this.#underlayMtu, pathMtu, isIpv6), subnet,
       subnet6: isIngress ? INGRESS_SUBNET6 : network.subnet6, gateway, isIngress, isEncrypted,
       isStrict: link !== null && scope === 'swarm' }
   }

@@ -10,7 +10,7 @@ import { Publisher } from './publisher.ts'
 import { QueueDrops } from './queue-drops.ts'
 import type { Tunnel } from '../../../overlay/workers/tunnel.ts'
 import type { Balancing } from './services.ts'
-import { networkMtu } from '../endpoints/mtu.ts'
+import { mtuInUse } from '../endpoints/mtu.ts'
 import { watchOpenConnections } from '../policy-tables/open-connections.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
@@ -63,9 +63,7 @@ export class DataPlane {
 
   /** The network as its tasks have it: with the MTU that fits the underlay and its paths now. */
   inUse(network: NetworkRecord): NetworkRecord {
-    const { encrypted, mtu } = network
-    return { ...network,
-      mtu: networkMtu(mtu, this.underlay.mtu, this.#state.pathMtu, encrypted, this.hasIpv6Vteps(network)) }
+    return { ...network, mtu: mtuInUse(network, this.underlay.mtu, this.#state.pathMtu, this.hasIpv6Vteps(network)) }
   }
 
   hasIpv6Vteps(network: NetworkKind): boolean {

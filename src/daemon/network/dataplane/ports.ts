@@ -8,6 +8,7 @@ import type { PermitRow } from '../../../path/fib/rows.ts'
 import type { GuardRow } from '../../../path/policy/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { hasTapOnHost } from '../../store/task-record.ts'
 import { localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { INGRESS_DEVICE, tapOf } from '../host/names.ts'
@@ -45,15 +46,15 @@ export class PortValues {
     const port = { network, slot, mac, address, netns: null, device: endpoint.interface ?? INGRESS_DEVICE }
     const role = placed.isIngress ? 'published' : undefined
     if (task === undefined) return { ...port, role: exposure === undefined ? 'host' : role }
-    return { ...port, ...deviceOf(task, port.device), role, promiscuous: task.promiscuous,
+    return { ...port, ...deviceOf(task, network, port.device), role, promiscuous: task.promiscuous,
       guard: this.#guards.get(task.id),
       permit: placed.isIngress ? undefined : permitOf(task, this.#state.networks.get(network)!) }
   }
 }
 
-/** The TAP of a routed task stays in the host's namespace, and one for a container engine waits there. */
-function deviceOf(task: TaskRecord, name: string): Pick<Port, 'netns' | 'device'> {
-  if (task.routed === true) return { netns: null, device: tapOf(task) }
+/** Some TAPs stay in the host's namespace, and one for a container engine waits there. */
+function deviceOf(task: TaskRecord, network: string, name: string): Pick<Port, 'netns' | 'device'> {
+  if (hasTapOnHost(task, { network })) return { netns: null, device: tapOf(task) }
   if (task.handedOver !== undefined) return { netns: null, device: task.handedOver.device ?? name }
   return { netns: netnsOf(task), device: name }
 }

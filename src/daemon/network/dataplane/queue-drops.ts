@@ -4,11 +4,12 @@
 import { type DeviceCounts, readDeviceCounts, readSendDropped } from '../../../kernel/device/counters.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import { hasTapOnHost } from '../../store/task-record.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { tapOf } from '../host/names.ts'
 
-type Task = Pick<TaskRecord, 'id' | 'name' | 'routed'>
-type Port = Pick<EndpointRecord, 'portId' | 'interface'>
+type Task = Pick<TaskRecord, 'id' | 'name'> & Partial<Pick<TaskRecord, 'routed' | 'wayOut'>>
+type Port = Pick<EndpointRecord, 'portId' | 'interface'> & Partial<Pick<EndpointRecord, 'network'>>
 /** What the device showed when it was first seen, and what it showed last. */
 type Seen = { first: number; last: number }
 
@@ -39,7 +40,7 @@ export class QueueDrops {
   look(task: Task, ports: readonly Port[]): ReadonlyMap<string, DeviceCounts> {
     const counts = this.#countsOf(netnsOf(task))
     for (const port of ports) {
-      const now = task.routed === true ? this.#readOnHost(tapOf(task)) : counts.get(port.interface)?.sendDropped
+      const now = hasTapOnHost(task, port) ? this.#readOnHost(tapOf(task)) : counts.get(port.interface)?.sendDropped
       if (now === undefined) continue
       const seen = this.#seen.get(port.portId)
       if (seen === undefined) this.#seen.set(port.portId, { first: now, last: now })

@@ -4,35 +4,40 @@
 // The host's side exists while a daemon runs, and stays without one as long as a task uses it.
 import { messageOf } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
-import { type Family, IpAddress, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { type Family, IpAddress, macOf, parseAddress, parseIpPrefix, parsePrefix } from '../../../base/ip.ts'
 import { requireModules } from '../../../base/requirements.ts'
 import type { Index } from '../../../base/watched-map.ts'
+import { FEATURES } from '../../../cluster/features/level.ts'
 import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
-import { INGRESS_NETWORK, takenByNetwork } from '../../../cluster/networks/subnets.ts'
+import { INGRESS_NETWORK, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
-import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import { deleteLink } from '../../../kernel/netlink/link.ts'
+import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
+import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import { sharedNetworkOf } from '../../store/task-record.ts'
 import type { HostFacts } from '../host/facts.ts'
-import { GATEWAY_DEVICE, HOST_END_PREFIX } from '../host/names.ts'
+import { GATEWAY_DEVICE, HOST_END_PREFIX, tapOf } from '../host/names.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
 import { RouteCache } from '../host/route-cache.ts'
 import { type Applied, withApplied } from '../endpoints/applied.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
-import { hostSubnets } from '../networks/host-subnets.ts'
+import { hostSubnets, subnetsOf } from '../networks/host-subnets.ts'
 import type { SelectedRoutes } from '../networks/route-subnets.ts'
 import type { Needs } from '../parts.ts'
-import { clearPlugIpv6, removePlug, setPlug, setPlugIpv6 } from './devices.ts'
+import { clearPlugIpv6, removePlug, setPlug, setPlugIpv6, settingOf } from './devices.ts'
 import { WayOutFaults } from './faults.ts'
 import { uplinkMtu } from './mtu.ts'
 import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
+import { plugAddresses, preferredBridge } from '../networks/plugs.ts'
 import { hasPublicRoute } from './reach.ts'
 import { leadsElsewhere, type Reach, releaseRoutes } from './routes.ts'
 import type { Sender } from './rules.ts'
-import { type ServicePort, StaleFlows } from './stale-flows.ts'
-import { address6Of, CANDIDATES, chooseWayOutSubnet, egressMtuOf, gateway6Of,
-  gatewayOf } from '../networks/gateway-subnet.ts'
+import { foreignSubnets, type ServicePort, StaleFlows } from './stale-flows.ts'
+import { CANDIDATES, chooseWayOutSubnet, egressMtuOf } from '../networks/gateway-subnet.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'loops' | 'state' | 'plane' | 'host' | 'changes' | 'modules'>
   & Readonly<{
@@ -47,6 +52,8 @@ const DEVICE_DIGITS = 12
 const KEPT_ADDRESS = 2
 const IPV6_DISABLED = 'IPv6 is disabled on this host (net.ipv6.conf.all.disable_ipv6, or ipv6.disable on the kernel '
   + 'command line); enable it, or let tasks use IPv4'
+
+const hostEndOf = (taskId: string): string => `${HOST_END_PREFIX}${taskId.slice(0, DEVICE_DIGITS)}`
 
 export class Egress implements HostFeature {
   readonly name = 'egress'
@@ -64,6 +71,8 @@ export class Egress implements HostFeature {
   #isUsed = { 4: false, 6: false }
   /** Likewise. */
   #senders6: readonly Sender[] = []
+  /** Likewise: the bridge networks through which tasks have egress. */
+  #bridges: readonly NetworkRecord[] = []
   #hasIpv6 = true
   #hostAddresses: HostFacts['addresses'] = []
 
@@ -73,7 +82,8 @@ export class Egress implements HostFeature {
     this.#flows = new StaleFlows({ ...parts, hostAddresses: () => this.#hostAddresses })
     this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
     parts.state.networks.watch((_, after, before) => {
-      if ((after ?? before)?.name === DOCKER_GATEWAY) parts.reconciler.request()
+      const isRemoved = after === undefined && this.#bridges.some(({ id }) => id === before?.id)
+      if (isRemoved || (after ?? before)?.name === DOCKER_GATEWAY) parts.reconciler.request()
     })
     parts.state.tasks.watch((_, after, before) => {
       if (before === undefined || (after?.boundPorts ?? before.boundPorts) === undefined) return
@@ -108,8 +118,9 @@ export class Egress implements HostFeature {
     const dualStack = [...this.#attached('').values()].filter(task => this.hasIpv6(task))
     const hasDualStack = dualStack.length > 0
     // Only the rules for a kernel without that module depend on each task.
-    const listed = host.missingModules.has('fib6') ? dualStack.map(task => task.wayOut!) : []
-    this.#senders6 = listed.map(({ address, device }) => ({ device, address: address6Of(state.wayOut!, address) }))
+    this.#senders6 = host.missingModules.has('fib6') ? dualStack.map(task => this.#sender6(task)) : []
+    const bridges = new Set(Array.from(this.#attached('').values(), task => task.wayOut!.bridge))
+    this.#bridges = state.networks.list().filter(({ id }) => bridges.has(id))
     this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
     this.#hasIpv6 = host.hasIpv6
     this.#hostAddresses = host.addresses
@@ -136,16 +147,25 @@ export class Egress implements HostFeature {
       gossipPort: config.mesh.port,
       ingressMtu: ingress && plane.inUse(ingress).mtu,
       forwarded: [...this.#attached('').values()]
-        .flatMap(task => task.boundPorts?.map(port => ({ ...port, address: task.wayOut!.address })) ?? []),
+        .flatMap(task =>
+          task.boundPorts?.map(port => ({ ...port, address: task.wayOut!.address,
+            isInBridge: task.wayOut!.bridge !== undefined })
+          ) ?? []
+        ),
+      bridges: this.#bridges.flatMap(one => [{ address: one.gateway, subnet: one.subnet },
+        ...one.subnet6 === undefined ? [] : [{ address: ipv6Of(one, one.gateway)!, subnet: one.subnet6 }]]
+      ),
       senders6: this.#senders6,
     }, host, family)
   }
 
   taskDevices(): { name: string; why: string }[] {
-    return [...this.#attached('').values()].map(({ name, wayOut }) => ({
-      name: wayOut!.device,
-      why: `veth pair to task ${name}, with a route to ${wayOut!.address}`,
-    }))
+    return [...this.#attached('').values()].flatMap(task => [
+      { name: task.wayOut!.device, why: `veth pair to task ${task.name}, with a route to ${task.wayOut!.address}` },
+      ...sharedNetworkOf(task) === undefined ? []
+        : [{ name: tapOf(task),
+          why: `passes the frames of task ${task.name} that are not egress to the packet workers` }],
+    ])
   }
 
   /** Why tasks have no egress in this family; null if they have. */
@@ -171,6 +191,31 @@ export class Egress implements HostFeature {
     return wayOut !== null && leadOutsideByIpv6(endpoints.flatMap(({ network }) => networks.get(network) ?? []))
   }
 
+  /** Which of a new task's networks, if any, shares its egress interface. @param hasHostPort in `host` mode */
+  sharedAmong(networks: readonly NetworkRecord[], hasHostPort = false): NetworkRecord | undefined {
+    const { modules, state } = this.#parts
+    const heldAt = state.link?.records.settings.get(KEY_SETTINGS)?.maxLevel ?? Infinity
+    if (modules.missing.has('redirect') || heldAt < FEATURES.sharedInterfaces) return undefined
+    // Without IPv6 egress, such a task could not reply to the IPv6 clients of other nodes.
+    if (hasHostPort) {
+      return this.#hasIpv6 || !leadOutsideByIpv6(networks) ? networks.find(({ vni }) => vni === VNI_INGRESS) : undefined
+    }
+    // Another program, such as Docker, may have taken the subnet since the network was created.
+    const foreign = foreignSubnets(this.#hostAddresses)
+    return preferredBridge(
+      networks.filter(one =>
+        !subnetsOf([one]).some(subnet => foreign.some(taken => taken.overlaps(parseIpPrefix(subnet))))
+      ),
+    )
+  }
+
+  /** The egress interface that is also this endpoint's. @throws LimitError as allocate() */
+  share(taskId: string, { address, interface: name, mac, network }: EndpointRecord): PlugRecord {
+    return this.#parts.state.networks.get(network)!.bridge === undefined
+      ? { ...this.allocate(taskId, name), mac, ingress: network }
+      : { interface: name, address, mac, device: hostEndOf(taskId), bridge: network }
+  }
+
   /** A container gets its last address if that is free. @throws LimitError when no address is free */
   allocate(taskId: string, device: string): PlugRecord {
     const { clock, state: { tasks, wayOut } } = this.#parts
@@ -182,22 +227,25 @@ export class Egress implements HostFeature {
       interface: device,
       address: address.toString(),
       mac: macOf(address.toString()),
-      device: `${HOST_END_PREFIX}${taskId.slice(0, DEVICE_DIGITS)}`,
+      device: hostEndOf(taskId),
     }
   }
 
   /** Frees an address that no task has. */
   release(plug: PlugRecord | null): void {
     const { clock, state } = this.#parts
-    if (plug !== null) this.#poolOf(state.wayOut!).release(parseAddress(plug.address), clock.nowMs())
+    if (plug !== null && plug.bridge === undefined)
+      this.#poolOf(state.wayOut!).release(parseAddress(plug.address), clock.nowMs())
   }
 
   /** Creates or repairs the task's veth pair. After a failure, which `problem()` reports, the task runs without egress. */
   async attach(task: TaskRecord, applied: Applied): Promise<void> {
-    const { host, policy, reconciler, state } = this.#parts
+    const { host, plane, policy, reconciler, state } = this.#parts
     if (task.wayOut === null || state.wayOut === null) return this.#flows.clearFor(task)
-    const [netns, plug, network, wantsIpv6] = [netnsOf(task), task.wayOut, state.wayOut, this.hasIpv6(task)]
-    if (!this.#isUsed[4] || (wantsIpv6 && !this.#hasRules6(plug))) reconciler.request()
+    const [netns, plug, addresses, wantsIpv6] = [netnsOf(task), task.wayOut, plugAddresses(state, task)!,
+      this.hasIpv6(task)]
+    const lacksGateway = plug.bridge !== undefined && !this.#bridges.some(({ id }) => id === plug.bridge)
+    if (!this.#isUsed[4] || lacksGateway || (wantsIpv6 && !this.#hasRules6(task))) reconciler.request()
     await reconciler.settled()
     await this.#flows.clearFor(task)
     const isOpen = (family: Family): boolean => reconciler.errorOf(this.name, family) === null
@@ -206,26 +254,31 @@ export class Egress implements HostFeature {
     const reach = async (family: Family, isPublic: boolean): Promise<Reach> =>
       !isOpen(family) || (task.givenNetns !== null && await leadsElsewhere(netns, plug.interface, family))
         ? 'none'
-        : isPublic
+        : isPublic || plug.ingress !== undefined // its clients may have any address
         ? 'all'
         : 'private'
+    const networks = task.endpoints.flatMap(one => state.networks.get(one.network) ?? [])
+    const mtu = egressMtuOf(state.wayOut, networks)
+    const shared = task.endpoints.find(({ network }) => network === sharedNetworkOf(task))
+    const sized = { ...plug, mac: shared?.mac ?? plug.mac, mtu, isDualStack,
+      routeMtu: Math.min(mtu, ...networks.filter(({ id }) => id === plug.ingress).map(one => plane.inUse(one).mtu)) }
     try {
       await policy.protect(task)
       const isIpv6Only = isDualStack && this.isPublic[6] && !this.isPublic[4]
-      const mtu = egressMtuOf(state.wayOut, task.endpoints.flatMap(one => state.networks.get(one.network) ?? []))
       if (!isDualStack) await this.#releaseRoutes(task, [6], applied) // before a lower MTU removes them
-      await setPlug(host, netns, { ...plug, mtu, isDualStack }, gatewayOf(network), await reach(4, !isIpv6Only),
-        applied,
+      await setPlug(host, netns, sized, addresses[4].gateway, await reach(4, !isIpv6Only), applied,
         () => this.#releaseRoutes(task, [4, 6], applied))
       if (task.boundPorts !== undefined && isOpen(4)) writeSysctl(['ipv4', 'conf', plug.device, 'route_localnet'], 1)
     } catch (error) {
       return this.#faults[4].tell('devices', error)
     }
     try {
-      if (!isDualStack) return clearPlugIpv6(netns, plug)
-      const plug6 = { ...plug, address: address6Of(network, plug.address) }
+      const { address, gateway } = addresses[6]
+      const isEndpoints = state.networks.get(plug.bridge ?? '')?.subnet6 !== undefined
+      if (!isDualStack) return await clearPlugIpv6(netns, plug, { gateway, address: isEndpoints ? null : address })
       const isDeclined = task.sysctls?.[`net.ipv6.conf.${plug.interface}.disable_ipv6`] === '1'
-      await setPlugIpv6(host, netns, plug6, gateway6Of(network), await reach(6, this.isPublic[6]), isDeclined, applied)
+      await setPlugIpv6(host, netns, { ...sized, address }, gateway, await reach(6, this.isPublic[6]), isDeclined,
+        applied)
     } catch (error) {
       this.#faults[6].tell('devices', error)
     }
@@ -249,25 +302,38 @@ export class Egress implements HostFeature {
     await this.detach(task)
   }
 
+  /** As disconnect(), for an interface in a bridge network. The caller replaces it in the record, with its endpoint. */
+  async leaveBridge(task: TaskRecord): Promise<void> {
+    await withApplied(this.#parts.state, task, applied => this.#releaseRoutes(task, [4, 6], applied))
+    await this.#removeDevices(task)
+  }
+
   async detach(task: TaskRecord): Promise<void> {
-    const { host, state } = this.#parts
+    const { state } = this.#parts
     const plug = task.wayOut
     if (plug === null || state.wayOut === null) return
-    await removePlug(host, plug)
-    const container = task.container && { ...task.container, lastEgressAddress: plug.address }
+    await this.#removeDevices(task)
+    const container = plug.bridge === undefined && task.container
+      && { ...task.container, lastEgressAddress: plug.address }
     state.tasks.update(task, { wayOut: null, ...container && { container } })
     this.release(plug)
     if (task.boundPorts !== undefined) await this.#parts.reconciler.settled()
   }
 
+  async #removeDevices(task: TaskRecord): Promise<void> {
+    const { host } = this.#parts
+    await removePlug(host, task.wayOut!)
+    if (sharedNetworkOf(task) !== undefined) await deleteLink(host, tapOf(task))
+  }
+
   /** Records that the daemon is about to remove the task's egress in these families. */
   async #releaseRoutes(task: TaskRecord, families: readonly Family[], applied: Applied): Promise<void> {
-    const [plug, network] = [task.wayOut, this.#parts.state.wayOut]
-    if (plug === null || network === null) return
+    const [plug, addresses] = [task.wayOut, plugAddresses(this.#parts.state, task)]
+    if (plug === null || addresses === null) return
     for (const family of families) {
-      const { address: gateway } = family === 4 ? gatewayOf(network) : gateway6Of(network)
+      const { address: gateway } = addresses[family].gateway
       await releaseRoutes(netnsOf(task), plug.interface, { family, gateway }, applied)
-      const setting = `${plug.interface} ipv${family}`
+      const setting = settingOf(plug, family)
       if (applied.get(setting) === undefined) continue
       applied.forget(setting)
       applied.save()
@@ -321,10 +387,14 @@ export class Egress implements HostFeature {
     state.set({ wayOut: { ...state.wayOut!, ...patch } })
   }
 
-  #hasRules6(plug: PlugRecord): boolean {
+  #sender6(task: TaskRecord): Sender {
+    return { device: task.wayOut!.device, address: plugAddresses(this.#parts.state, task)![6].address }
+  }
+
+  #hasRules6(task: TaskRecord): boolean {
     if (!this.#parts.modules.missing.has('fib6')) return this.#isUsed[6]
-    const address = address6Of(this.#parts.state.wayOut!, plug.address)
-    return this.#senders6.some(sender => sender.device === plug.device && sender.address === address)
+    const { address, device } = this.#sender6(task)
+    return this.#senders6.some(sender => sender.device === device && sender.address === address)
   }
 
   #hasTasks(): boolean {
@@ -334,7 +404,8 @@ export class Egress implements HostFeature {
   #poolOf({ lastGiven, subnet: text }: WayOutRecord): AddressPool {
     if (this.#pool !== null) return this.#pool
     const subnet = parsePrefix(text)
-    const inUse = [...this.#attached('').values()].map(task => parseAddress(task.wayOut!.address))
+    const inUse = [...this.#attached('').values()].filter(task => task.wayOut!.bridge === undefined)
+      .map(task => parseAddress(task.wayOut!.address))
     const last = lastGiven === null ? subnet.first : new IpAddress(4, BigInt(lastGiven))
     const restMs = this.#parts.config.addresses.restSeconds * 1000
     const taken = [subnet.first.plus(KEPT_ADDRESS), ...inUse]

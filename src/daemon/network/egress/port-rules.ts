@@ -8,18 +8,25 @@ import { HOST_END_PREFIX } from '../host/names.ts'
 import { ACCEPT, COUNTED, device, DROP, field, goto, jump, match, type NftTable, PRIORITY_DESTINATION_NAT,
   PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
 
-/** `address`: that of the container in the gateway network. */
-export type ForwardedPort = BoundPort & Readonly<{ address: string }>
+/** `address`: that of the container's egress interface, which may be in a bridge network. */
+export type ForwardedPort = BoundPort & Readonly<{ address: string; isInBridge?: boolean }>
+/** The host's address in a subnet of egress interfaces. */
+export type Gateway = Readonly<{ address: string; subnet: string }>
 
 const LOOPBACK = '127.0.0.0/8'
 const IS_TRANSLATED = match('in', { ct: { key: 'status' } }, 'dnat')
 
+/** What clients that are bound to an interface reach through lo. Other addresses of a bridge network are not the host's. */
+export function loopedDestinations(ports: readonly ForwardedPort[], { subnet }: Pick<Gateway, 'subnet'>): string[] {
+  return [...new Set(ports.map(({ address, isInBridge }) => isInBridge === true ? `${address}/32` : subnet))]
+}
+
 /** They go before the other rules of the chain "forward". */
 export function containerPortRules(table: NftTable, ports: readonly ForwardedPort[],
-  gateway: Readonly<{ address: string; subnet: string }>, isLocal: LocalTest): NftCommand[] {
+  gateway: Gateway, isLocal: LocalTest, bridges: readonly Gateway[] = []): NftCommand[] {
   if (ports.length === 0) return []
   const [fromTask, toTask] = [device('iifname', `${HOST_END_PREFIX}*`), device('oifname', `${HOST_END_PREFIX}*`)]
-  const isToSubnet = table.address('daddr', '==', gateway.subnet)
+  const gateways = [gateway, ...bridges]
   return [
     // The host's end has route_localnet for the host's own clients, which would also open the host's loopback services.
     ...(['saddr', 'daddr'] as const).map(name =>
@@ -29,7 +36,7 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
     table.regularChain('looped'),
     table.regularChain('bound-client'),
     table.rule('untracked-prerouting', 'from a client that is bound to an interface', device('iifname', 'lo'),
-      isToSubnet,
+      table.address('daddr', '==', ...loopedDestinations(ports, gateway)),
       table.address('daddr', '!=', gateway.address), goto('looped')),
     table.rule('looped', 'pass it on', jump('bound-client')),
     table.rule('looped', 'it is not for the host', COUNTED, DROP),
@@ -45,9 +52,13 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
     ]),
     table.rule('forward', 'allow published ports', toTask, IS_TRANSLATED, ACCEPT),
     table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT, 'ports-postrouting'),
-    ...[LOOPBACK, gateway.subnet].map(source =>
-      table.rule('ports-postrouting', 'replies to local clients return through the host', isToSubnet, IS_TRANSLATED,
-        table.address('saddr', '==', source), { snat: { addr: gateway.address } })
+    table.regularChain('local-client'),
+    table.rule('ports-postrouting', 'replies to local clients return through the host', toTask, IS_TRANSLATED,
+      table.address('saddr', '==', LOOPBACK, ...gateways.map(({ subnet }) => subnet)), goto('local-client')),
+    ...gateways.map(({ address, subnet }) =>
+      table.rule('local-client', 'use the gateway address', table.address('daddr', '==', subnet), {
+        snat: { addr: address },
+      })
     ),
   ]
 }

@@ -40,11 +40,16 @@ export async function setRoutes(rt: Rtnetlink, hop: Hop, reach: Reach, applied: 
   for (const route of wanted) {
     const found = find(route)
     // Any other MTU of the route is the task's own.
-    const isOutdated = found?.mtu !== mtu && (mtu !== undefined || found!.mtu! < IPV6_MTU_MIN_OCTETS)
+    const isOutdated = found !== undefined && found.mtu !== mtu
+      && (mtu !== undefined || !applied.isSelfManaged || found.mtu! < IPV6_MTU_MIN_OCTETS)
     if (found === undefined || isOutdated) await putRoute(rt, { ...route, mtu })
   }
   for (const route of unwanted) if (find(route) !== undefined) await deleteRoute(rt, route)
   applied.set(settingOf(family), String(device))
+}
+
+export async function removeRoutes(rt: Rtnetlink, hop: Hop): Promise<void> {
+  for (const route of await routes(rt, hop.family)) if (isOver(hop, route)) await deleteRoute(rt, route)
 }
 
 /** Call it before the daemon itself removes the routes, so that their absence is not taken for the task's choice. */

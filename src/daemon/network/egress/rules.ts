@@ -23,6 +23,8 @@ export type Sender = Readonly<{ device: string; address: string }>
 export type EgressRulesPlan = Readonly<{
   /** Of the gateway network. */
   subnet: string
+  /** The subnets of the bridge networks through which tasks have egress. */
+  bridges?: readonly string[]
   tunnelPort: number
   gossipPort: number
   /** Whether a task has a plug. */
@@ -39,13 +41,15 @@ export type EgressRulesPlan = Readonly<{
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
 export function egressRules(
-  { subnet, tunnelPort, gossipPort, isUsed, portRules = [], senders = null, ingressMtu }: EgressRulesPlan,
+  { subnet, bridges = [], tunnelPort, gossipPort, isUsed, portRules = [], senders = null, ingressMtu }: EgressRulesPlan,
   family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
   const [fromTask, toTask] = [device('iifname', ours), device('oifname', ours)]
-  const isForeign = table.address('saddr', '!=', subnet)
-  const isEgress = [table.address('saddr', '==', subnet), ...otherDevice('oifname', [ours])]
+  const isForeign = table.address('saddr', '!=', subnet, ...bridges)
+  // Host access and routed pods use the addresses of a bridge network too.
+  const egressTests = [[table.address('saddr', '==', subnet)], ...bridges.length === 0 ? [] : [[fromTask]]]
+    .map(tests => [...tests, ...otherDevice('oifname', [ours])])
   return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
@@ -66,11 +70,14 @@ export function egressRules(
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
     ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
+    ...bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
+      match('in', { ct: { key: 'status' } }, 'dnat'), ACCEPT)],
     table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
-    ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
+    ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT), ...egressTests.flatMap(isEgress => [
       table.rule('postrouting', 'masquerade egress from cluster ports', ...isEgress,
         ...masqueradeFromOtherPort([tunnelPort, gossipPort])),
-      table.rule('postrouting', 'masquerade egress traffic', ...isEgress, MASQUERADE)] : [],
+      table.rule('postrouting', 'masquerade egress traffic', ...isEgress, MASQUERADE),
+    ])] : [],
   ])
 }
 

@@ -6,15 +6,14 @@ import { type IpAddress, parseIp, parsePrefix, Prefix } from '../../../base/ip.t
 import type { Loop } from '../../../base/loop.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Index } from '../../../base/watched-map.ts'
-import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { deleteFlows, type Flow, type Tuple } from '../../../kernel/firewall/conntrack.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { BoundPort } from '../../store/container-record.ts'
 import type { PlugRecord, TaskRecord } from '../../store/state.ts'
 import type { HostAddress } from '../host/facts.ts'
-import { isOwnDevice, isTaskDevice } from '../host/names.ts'
-import { address6Of } from '../networks/gateway-subnet.ts'
+import { isOwnDevice } from '../host/names.ts'
 import type { Needs } from '../parts.ts'
+import { addressesOnHost } from '../networks/plugs.ts'
 
 type Parts =
   & Needs<'clock' | 'loops' | 'modules' | 'state'>
@@ -71,14 +70,14 @@ export class StaleFlows {
     const isNeeded = (): boolean =>
       (!task.complete && task.wayOut !== null
         && this.#publishing.get(task.wayOut)?.some(({ protocol }) => protocol === 'udp') === true)
-      || (this.#freed.size > 0 && this.#addressesOf(task).some(address => this.#freed.has(address)))
+      || (this.#freed.size > 0 && addressesOnHost(this.#parts.state, task).some(address => this.#freed.has(address)))
     if (!isNeeded()) return
     await this.#turns.run(async () => {
       try {
         if (isNeeded()) await this.#pass()
       } catch (error) {
         // The task starts nevertheless, so a retry would delete its own entries.
-        for (const address of this.#addressesOf(task)) this.#freed.delete(address)
+        for (const address of addressesOnHost(this.#parts.state, task)) this.#freed.delete(address)
         this.#save()
         this.#loop.fail(error)
       }
@@ -98,21 +97,12 @@ export class StaleFlows {
       this.#publishing.set(after.wayOut, after.boundPorts)
     }
     if (before !== undefined) {
-      const kept = after === undefined ? [] : this.#addressesOf(after)
-      for (const address of this.#addressesOf(before)) if (!kept.includes(address)) this.#freed.add(address)
+      const kept = after === undefined ? [] : addressesOnHost(this.#parts.state, after)
+      for (const address of addressesOnHost(this.#parts.state, before))
+        if (!kept.includes(address)) this.#freed.add(address)
       this.#save()
     }
     this.#schedule()
-  }
-
-  /** Those for which the host forwards packets. */
-  #addressesOf({ endpoints, routed, wayOut: plug }: TaskRecord): string[] {
-    const { networks, wayOut } = this.#parts.state
-    if (plug !== null && wayOut !== null) return [plug.address, address6Of(wayOut, plug.address)]
-    return routed !== true ? [] : endpoints.flatMap(({ address, network: id }) => {
-      const network = networks.get(id)
-      return network?.subnet6 === undefined ? [address] : [address, ipv6Of(network, address)!]
-    })
   }
 
   #save(): void {
@@ -159,8 +149,7 @@ export class StaleFlows {
   /** The two sources are the real ends of a flow, whatever NAT it has. */
   #testOfAddresses(freed: readonly string[]): (flow: Flow) => boolean {
     // While no daemon ran, another program such as Docker may have taken the subnet.
-    const foreign = this.#parts.hostAddresses().filter(({ device }) => !isOwnDevice(device) && !isTaskDevice(device))
-      .flatMap(({ address, prefix }) => Prefix.tryParse(`${address}/${prefix}`) ?? [])
+    const foreign = foreignSubnets(this.#parts.hostAddresses())
     const values = new Set(freed.map(parseIp).filter(address => !foreign.some(subnet => subnet.contains(address)))
       .map(({ value }) => value))
     return ({ original, reply }) => values.has(original.source.value) || values.has(reply.source.value)
@@ -176,7 +165,7 @@ export class StaleFlows {
     const ports = Map.groupBy(steered, ({ published }) => published)
     const own = new Set(hostAddresses().map(({ address }) => address))
     const clients = new Set(state.tasks.list().filter(({ wayOut }) => wayOut !== null)
-      .flatMap(task => this.#addressesOf(task)).map(address => parseIp(address).value))
+      .flatMap(task => addressesOnHost(this.#parts.state, task)).map(address => parseIp(address).value))
     return ({ hasReply, original: { destination, destinationPort: published, source }, protocol, reply }) =>
       (protocol === PROTOCOL_UDP || (protocol === PROTOCOL_TCP && !hasReply))
       && ports.get(published)?.some(port => port.protocol === (protocol === PROTOCOL_UDP ? 'udp' : 'tcp')) === true
@@ -192,10 +181,12 @@ export class StaleFlows {
     if (bound.length === 0) return () => false
     const ports = Map.groupBy(bound, ({ published }) => published)
     const own = new Set(hostAddresses().map(({ address }) => address))
-    const subnet = parsePrefix(state.wayOut!.subnet)
+    const subnets = [state.wayOut!, ...state.networks.list().filter(({ bridge }) => bridge)].map(one =>
+      parsePrefix(one.subnet)
+    )
     const isLocal = (address: IpAddress): boolean => LOOPBACK.contains(address) || own.has(String(address))
     const isUnused = (address: IpAddress): boolean =>
-      subnet.contains(address) && this.#usersOf(String(address)).size === 0
+      subnets.some(subnet => subnet.contains(address)) && this.#usersOf(String(address)).size === 0
     const isLost = (protocol: BoundPort['protocol'], to: Tuple, receiver: IpAddress): boolean => {
       const isPublished = ({ hostIp = '0.0.0.0', ...port }: BoundPort): boolean =>
         port.protocol === protocol
@@ -208,6 +199,12 @@ export class StaleFlows {
         ? isLost('udp', original, reply.source) || isLost('udp', reply, original.source)
         : protocol === PROTOCOL_TCP && !hasReply && isLost('tcp', original, reply.source)
   }
+}
+
+/** Those in which the host has an address that tapmesh did not give it. */
+export function foreignSubnets(addresses: readonly HostAddress[]): Prefix[] {
+  return addresses.filter(({ device }) => !isOwnDevice(device))
+    .flatMap(({ address, prefix }) => Prefix.tryParse(`${address}/${prefix}`) ?? [])
 }
 
 function keepNewest(all: Set<unknown> | Map<unknown, unknown>, count: number): void {

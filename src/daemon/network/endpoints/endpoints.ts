@@ -46,7 +46,7 @@ export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
     ...address6 !== undefined && { address6, prefix6: Number(prefix6) },
     ...endpoint.noIpv6 !== undefined && { ipv6Error: endpoint.noIpv6 },
     mac: endpoint.mac,
-    ipv6: hasIpv6(network) && task.routed !== true ? linkLocalOfMac(endpoint.mac) : '',
+    ipv6: hasIpv6(network) && task.routed !== true && task.wayOut?.ingress !== network.id ? linkLocalOfMac(endpoint.mac) : '',
     mtu: network.mtu,
     promiscuous: task.promiscuous,
   }
@@ -135,11 +135,12 @@ export async function setEndpointMtu(netns: string, endpoint: EndpointRecord, ne
   if (wasNarrow && hasIpv6(network)) await configureEndpoint(netns, endpoint, network, applied)
 }
 
-/** See routeDatagrams() and routeAnswers6(); a task without an endpoint in the ingress network needs neither. */
+/** See routeDatagrams() and routeAnswers6(); a task without an interface in the ingress network needs neither. */
 export async function answerDatagrams({ state }: Readonly<{ state: NodeState }>, task: TaskRecord): Promise<void> {
   const ingress = state.networks.list().find(({ vni }) => vni === VNI_INGRESS)
   const endpoint = task.endpoints.find(({ network }) => network === ingress?.id)
   if (ingress === undefined || endpoint === undefined || !isInSubnet(endpoint, ingress)) return
+  if (task.wayOut?.ingress !== undefined) return
   const isDualStack = task.endpoints.some(({ network }) => state.networks.get(network)?.subnet6 !== undefined)
   const ports = datagramPorts(state, task)
   await withRtnetlink(netnsOf(task), async rt => {

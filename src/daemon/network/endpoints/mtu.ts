@@ -1,8 +1,10 @@
 // The MTU that tasks can use: their network's configured MTU, limited by the underlay device and by the smallest path
 // MTU to another member.
 import { UsageError } from '../../../base/errors.ts'
+import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
+import type { NetworkRecord } from '../../store/state.ts'
 
 /** What every IPv4 host must be able to receive: RFC 791 section 3.1. */
 export const MTU_MIN_OCTETS = 576
@@ -21,6 +23,17 @@ export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: numbe
   isIpv6 = false): number {
   const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - tunnelOverheadOctets(isSealed, isIpv6)
   return Math.max(MTU_MIN_OCTETS, Math.min(givenMtu, carried))
+}
+
+/** As networkMtu(), but the frames of a bridge network never enter a tunnel. */
+export function mtuInUse(network: NetworkRecord, underlayMtu: number, pathMtu: number | null, isIpv6: boolean): number {
+  return network.bridge === undefined ? networkMtu(network.mtu, underlayMtu, pathMtu, network.encrypted, isIpv6)
+    : Math.max(MTU_MIN_OCTETS, Math.min(requestedMtuOf(network) ?? underlayMtu, underlayMtu))
+}
+
+/** Local networks of earlier releases have only the driver option. */
+export function requestedMtuOf({ driverOptions, requestedMtu }: NetworkRecord): number | undefined {
+  return requestedMtu ?? (Number(driverOptions?.[MTU_OPTION]) || undefined)
 }
 
 /** @throws UsageError that names what keeps the MTU of a new dual-stack network below the minimum of IPv6 */

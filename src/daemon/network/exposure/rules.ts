@@ -27,6 +27,7 @@ const VETHS = `${POD_VETH_PREFIX}*`
 const TAPS = `${POD_TAP_PREFIX}*`
 const OVERLAY = OVERLAY_PREFIXES.map(prefix => `${prefix}*`)
 const LINK_LOCAL6 = 'fe80::/10'
+const MARK = { mangle: { key: meta('mark'), value: { '|': [meta('mark'), HOST_REPLY_MARK] } } }
 const IS_DNAT = match('in', { ct: { key: 'status' } }, 'dnat')
 
 /**
@@ -65,7 +66,9 @@ export function exposureRules(family: Family, networks: readonly ExposedNetwork[
     table.chain('prerouting', 'filter', PRIORITY_FILTER),
     table.rule('prerouting', 'route replies of mapped ports like those of the host', device('iifname', VETHS), IS_DNAT,
       match('==', { ct: { key: 'direction' } }, 'reply'),
-      { mangle: { key: meta('mark'), value: { '|': [meta('mark'), HOST_REPLY_MARK] } } }),
+      MARK),
+
+    ...hostAccessRules(table, networks.filter(carriesEgress)),
 
     // The first NAT rule wins. kube-proxy would masquerade a pod's connections to node ports, which its TAP refuses.
     table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT - 1, 'pod-sources'),
@@ -111,6 +114,22 @@ function bridgeSourceRules(table: NftTable, bridges: readonly ExposedNetwork[], 
   ]
 }
 
+export const carriesEgress = ({ internal, isBridge }: Pick<ExposedNetwork, 'internal' | 'isBridge'>): boolean =>
+  isBridge === true && !internal
+
+/** The host also has a route to each container's egress interface, which must carry only egress and mapped ports. */
+function hostAccessRules(table: NftTable, bridges: readonly ExposedNetwork[]): NftCommand[] {
+  if (bridges.length === 0) return []
+  const isRequest = [table.address('daddr', '==', ...bridges.map(({ subnet }) => subnet)),
+    match('==', { ct: { key: 'direction' } }, 'original'), match('==', { '&': [{ ct: { key: 'status' } }, 'dnat'] }, 0)]
+  return [
+    table.chain('output', 'route', PRIORITY_FILTER, 'host-access'),
+    table.rule('host-access', 'from the address of the host', table.address('saddr', '==', ...bridges.map(one => one.address)),
+      match('==', { '&': [{ ct: { key: 'status' } }, 'dnat'] }, 0), MARK),
+    ...['host-access', 'prerouting'].map(chain => table.rule(chain, 'connections into a bridge network', ...isRequest, MARK)),
+  ]
+}
+
 function forwardRules(table: NftTable, { interface: name, internal, route, subnet }: ExposedNetwork): NftCommand[] {
   const [from, to] = [table.address('saddr', '==', subnet), table.address('daddr', '==', subnet)]
   const fromPod = device('iifname', VETHS)
@@ -124,12 +143,13 @@ function forwardRules(table: NftTable, { interface: name, internal, route, subne
   ]
 }
 
-function sourceNatRules(table: NftTable, { address, interface: name, subnet }: ExposedNetwork): NftCommand[] {
+function sourceNatRules(table: NftTable, { address, interface: name, isBridge, subnet }: ExposedNetwork): NftCommand[] {
   const notFromHost = table.address('saddr', '!=', address)
   return [
     // The data plane accepts only the host's own address from its port.
     table.rule('postrouting', 'masquerade traffic into the network', device('oifname', name), notFromHost, MASQUERADE),
     table.rule('postrouting', 'masquerade egress of pods', table.address('saddr', '==', subnet), notFromHost,
-      table.address('daddr', '!=', subnet), ...otherDevice('oifname', [...OVERLAY, INGRESS_DEVICE]), MASQUERADE),
+      table.address('daddr', '!=', subnet), ...otherDevice('oifname', [...OVERLAY, INGRESS_DEVICE]),
+      ...isBridge === true ? [device('iifname', VETHS)] : [], MASQUERADE),
   ]
 }

@@ -10,19 +10,20 @@ import { type HostFacts, type HostRoute, isLinkLocal6 } from './facts.ts'
 import { isOwnDevice } from './names.ts'
 import { ACCEPT, DROP, field, goto, match, type NftTable, PRIORITY_SOURCE_NAT } from './nft-rules.ts'
 
-/** Where requests for published ports are routed to. null: nowhere, so the table keeps no such routes. */
-export type LoopPlan = Readonly<{ destination: string | null; table: number }>
+/** Where requests for published ports are routed to. The table keeps no other such routes. */
+export type LoopPlan = Readonly<{ destinations: readonly string[]; table: number }>
 
 /** Plus the index of the interface. Other clients take the route with the lowest metric. */
 const METRIC = 1_000_000
 
-/** One for each interface with an address. */
-export function loopRoutes(host: HostFacts, family: Family, { destination, table }: LoopPlan): RouteSpec[] {
-  if (destination === null) return []
+/** For each interface with an address. */
+export function loopRoutes(host: HostFacts, family: Family, { destinations, table }: LoopPlan): RouteSpec[] {
   const names = new Set(host.addresses.filter(({ address }) => familyOf(address) === family && !isLinkLocal6(address))
     .map(({ device }) => device))
   return [...host.links.values()].filter(({ name, up }) => up && names.has(name) && !isOwnDevice(name))
-    .map(({ index }) => ({ destination, table, device: index, metric: METRIC + index, isLocal: true }))
+    .flatMap(({ index }) =>
+      destinations.map(destination => ({ destination, table, device: index, metric: METRIC + index, isLocal: true }))
+    )
 }
 
 export function isLoopRoute({ device, isLocal, metric }: HostRoute): boolean {

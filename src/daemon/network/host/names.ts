@@ -13,7 +13,7 @@ export const HOST_END_PREFIX = 'tmg'
 export const EXPOSURE_PREFIX = 'tmh'
 /** The host end of a routed pod's veth pair. */
 export const POD_VETH_PREFIX = 'tmr'
-/** The TAP of a routed pod. */
+/** The TAP of a routed pod, or of an endpoint that shares its task's egress interface. */
 export const POD_TAP_PREFIX = 'tmt'
 export const OVERLAY_PREFIXES = [EXPOSURE_PREFIX, POD_VETH_PREFIX, POD_TAP_PREFIX] as const
 
@@ -22,6 +22,9 @@ export const TABLE_PREFIX = 'tapmesh'
 /** The routing table of routed pods: "tm" in the upper half. Each port slot has one of the following tables. */
 export const LOCAL_TASKS_TABLE = 0x746d0000
 
+/** The routing table that leads the host's own connections into exposed bridge networks. */
+export const EXPOSED_BRIDGES_TABLE = LOCAL_TASKS_TABLE - 1
+
 /** Where the host resolves the names of exposed networks. */
 export const HOST_NAME_SERVER = '127.0.0.13'
 
@@ -29,7 +32,7 @@ export const HOST_NAME_SERVER = '127.0.0.13'
 const ID_DIGITS = 12
 /**
  * Marks a task's replies in connections that its host has DNATed. They get the host's address as their source, so they
- * must leave through the host's interface. kube-proxy uses 0x4000 and 0x8000, and portmap 0x2000.
+ * must leave through the host's interface. It also selects EXPOSED_BRIDGES_TABLE. kube-proxy uses 0x4000 and 0x8000, and portmap 0x2000.
  */
 export const HOST_REPLY_MARK = 0x1000
 

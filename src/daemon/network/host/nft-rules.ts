@@ -63,10 +63,11 @@ export class NftTable {
     return { add: { rule: { family: this.family, table: this.name, chain, comment, expr } } }
   }
 
-  /** @param value an address or a subnet */
-  address(name: 'saddr' | 'daddr', op: '==' | '!=', value: string): NftCommand {
-    const [addr, len] = value.split('/')
-    return match(op, field(name, this.family), len === undefined ? addr : { prefix: { addr, len: Number(len) } })
+  /** @param values addresses or subnets that do not overlap */
+  address(name: 'saddr' | 'daddr', op: '==' | '!=', ...values: readonly string[]): NftCommand {
+    const set = values.map(value => value.split('/'))
+      .map(([addr, len]) => len === undefined ? addr : { prefix: { addr, len: Number(len) } })
+    return match(op, field(name, this.family), set.length === 1 ? set[0] : { set })
   }
 }
 

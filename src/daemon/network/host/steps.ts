@@ -197,7 +197,7 @@ function configureDevice(context: StepContext, owner: Owner, plan: DevicePlan, f
 
 /** One step for all interfaces, because the host is read again after each step. */
 function setLoopRoutes(context: StepContext, owner: Owner, plan: LoopPlan, tables: readonly Step[]): Step {
-  const { destination, table } = plan
+  const { destinations, table } = plan
   const difference = async (): Promise<Record<'missing' | 'obsolete', RouteSpec[]>> => {
     const host = await context.host()
     const wanted = loopRoutes(host, owner.family, plan)
@@ -211,8 +211,10 @@ function setLoopRoutes(context: StepContext, owner: Owner, plan: LoopPlan, table
   return {
     ...owner,
     kind: 'route',
-    name: `local ${routeText({ destination: destination ?? 'routes', table, deviceName: null })} on each interface`,
-    ...destination === null
+    name: `local ${
+      routeText({ destination: destinations.join(', ') || 'routes', table, deviceName: null })
+    } on each interface`,
+    ...destinations.length === 0
       ? { stage: 'removals', why: OBSOLETE, isRemoval: true, after: [] }
       : { stage: 'rules', why: 'serves clients on this host that are bound to an interface', after: tables },
     isDone: async () => Object.values(await difference()).every(routes => routes.length === 0),

@@ -49,7 +49,7 @@ export function planIngress(state: IngressState, host: HostFacts, family: Family
   const old = state.kind === 'serving' && !state.isComplete ? null : withoutOldRules(host, family)
   const rules = [...old?.restored ?? [], ...copies]
   const obsolete = { routes: old?.routes ?? [], rules: [...old?.rules ?? [], ...staleCopies] }
-  const loops = { destination: isServed ? ALIAS_RANGES[family] : null, table: LOCAL_TABLE }
+  const loops = { destinations: isServed ? [ALIAS_RANGES[family]] : [], table: LOCAL_TABLE }
 
   if (state.kind !== 'serving') {
     const held = ports.filter(({ protocol }) => protocol === 'tcp')

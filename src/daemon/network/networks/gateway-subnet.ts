@@ -3,10 +3,10 @@
 import { ConflictError, LimitError } from '../../../base/errors.ts'
 import { macOf, parsePrefix, Prefix } from '../../../base/ip.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
-import { MTU_OPTION } from '../../../cluster/networks/mtu-option.ts'
 import { obstaclesOf, type Taken } from '../../../cluster/networks/subnets.ts'
 import { uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
 import type { NetworkRecord, WayOutRecord } from '../../store/state.ts'
+import { requestedMtuOf } from '../endpoints/mtu.ts'
 import { chosenOf } from '../endpoints/outside.ts'
 
 export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
@@ -46,11 +46,6 @@ export function chooseWayOutSubnet(taken: readonly Taken[], wanted: string | und
 export function egressMtuOf({ mtu = WAY_OUT_MTU_OCTETS }: Pick<WayOutRecord, 'mtu'>,
   networks: readonly NetworkRecord[]): number {
   return Math.min(mtu, ...chosenOf(networks).filter(({ internal }) => !internal).map(one => requestedMtuOf(one) ?? mtu))
-}
-
-/** Local networks of earlier releases have only the driver option. */
-function requestedMtuOf({ driverOptions, requestedMtu }: NetworkRecord): number | undefined {
-  return requestedMtu ?? (Number(driverOptions?.[MTU_OPTION]) || undefined)
 }
 
 export function gatewayOf({ subnet }: Pick<WayOutRecord, 'subnet'>): GatewayAddress {

@@ -1,33 +1,38 @@
 // The gateway network of a node, which is shown among its networks as Docker shows docker_gwbridge.
 import { ConflictError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { parseIpPrefix, parsePrefix } from '../../../base/ip.ts'
 import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import { addressesIn } from './plugs.ts'
 import { leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import type { PlugView } from '../endpoints/views.ts'
 import type { Needs } from '../parts.ts'
-import { address6Of, egressMtuOf, gateway6Of, gatewayOf } from './gateway-subnet.ts'
+import { egressMtuOf, gateway6Of, gatewayOf } from './gateway-subnet.ts'
 import type { NetworkView } from './views.ts'
 
 type Parts = Needs<'state'>
 
 /** The counterpart of Docker's docker_gwbridge. No other network may have the name. */
 export const GATEWAY_NETWORK = 'tapmesh_gwbridge'
-const PREFIX6 = 64
 
 /** @param networks of the task */
 export function plugView(plug: PlugRecord, wayOut: WayOutRecord, networks: readonly NetworkRecord[]): PlugView {
   const hasIpv6 = wayOut.hasIpv6 === true && leadOutsideByIpv6(networks)
+  const bridge = networks.find(({ id }) => id === plug.bridge)
+  const { 4: { address, gateway }, 6: own6 } = addressesIn(plug, wayOut, bridge)
   return {
-    ...plug,
-    network: GATEWAY_NETWORK,
-    prefix: parsePrefix(wayOut.subnet).length,
-    gateway: gatewayOf(wayOut).address,
+    interface: plug.interface,
+    address,
+    mac: plug.mac,
+    device: plug.device,
+    network: bridge?.name ?? GATEWAY_NETWORK,
+    prefix: parsePrefix(gateway.subnet).length,
+    gateway: gateway.address,
     ...hasIpv6
-      && { address6: address6Of(wayOut, plug.address), prefix6: PREFIX6, gateway6: gateway6Of(wayOut).address },
-    mtu: Math.max(egressMtuOf(wayOut, networks), hasIpv6 ? IPV6_MTU_MIN_OCTETS : 0),
+      && { address6: own6.address, prefix6: parseIpPrefix(own6.gateway.subnet).length, gateway6: own6.gateway.address },
+    mtu: bridge?.mtu ?? Math.max(egressMtuOf(wayOut, networks), hasIpv6 ? IPV6_MTU_MIN_OCTETS : 0),
   }
 }
 
@@ -51,7 +56,8 @@ export function gatewayNetworks({ state }: Parts): NetworkView[] {
     internal: false,
     ingress: false,
     skipped: [],
-    endpoints: tasks.list().flatMap(task => task.wayOut === null ? [] : [containerOf(state, task, wayOut)]),
+    endpoints: tasks.list().filter(task => task.wayOut !== null && task.wayOut.bridge === undefined)
+      .map(task => containerOf(state, task, wayOut)),
     peers: [],
     vteps: [],
   }]

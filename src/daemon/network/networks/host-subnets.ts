@@ -12,6 +12,7 @@ import { addresses } from '../../../kernel/netlink/address.ts'
 import { linkByIndex } from '../../../kernel/netlink/link.ts'
 import { type RouteScan, scanRoutes } from '../../../kernel/netlink/route-scan.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { hostPrefix } from '../endpoints/destinations.ts'
 import {
   GATEWAY_DEVICE, GSO_DEVICE, HOST_END_PREFIX, INGRESS_DEVICE, isOverlayDevice,
 } from '../host/names.ts'
@@ -52,8 +53,11 @@ export async function hostSubnets(host: Rtnetlink, ranges: readonly string[],
   const all = (await addresses(host)).filter(one => !OF_EVERY_LINK.test(one.address))
   await lookUp(all.map(({ index }) => index))
   const inOverlay = all.filter(({ index }) => isOverlayDevice(names.get(index) ?? ''))
+  // The gateway of a bridge network lies in that network's subnet.
+  const ofBridges = all.filter(({ address, index, prefix }) =>
+    names.get(index) === GATEWAY_DEVICE && hostPrefix(address) === `${address}/${prefix}`)
   const hostAddresses = all
-    .filter(one => !inOverlay.includes(one)
+    .filter(one => !inOverlay.includes(one) && !ofBridges.includes(one)
       && ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
   const isOwn = (device: string): boolean =>
@@ -68,7 +72,8 @@ export async function hostSubnets(host: Rtnetlink, ranges: readonly string[],
   await lookUp(others.map(({ device }) => device))
   const hostRoutes = others
     .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))
-    .filter(({ device }) => device === null || !isOwn(device))
+    .filter(({ destination, device }) =>
+      device === null || !(isOwn(device) || ofBridges.some(({ address }) => hostPrefix(address) === destination)))
     // A host has an unreachable route for the IPv6 prefix that was delegated to it, which is meant to be subnetted.
     .filter(({ destination, device }) => familyOf(destination) === 4 || device !== 'lo')
     .map(({ destination, device }) => takenByRoute(destination, device))

@@ -1,12 +1,11 @@
 // The selected tasks that have a veth pair to the host, as the nftables rules and their log need them. A change
 // recomputes only the tasks that it concerns.
 import { isDeepStrictEqual } from 'node:util'
-import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { addressesOnHost } from '../networks/plugs.ts'
 import type { RestrictedTask } from '../fqdn/keeper.ts'
 import { tapOf, vethOf } from '../host/names.ts'
-import { address6Of } from '../networks/gateway-subnet.ts'
 import type { NodePolicies, Selection } from '../policy-tables/policies.ts'
 import { type GuardedDevice, hasSameRules } from './gateway-rules.ts'
 
@@ -29,7 +28,7 @@ export function followGatewayTasks(state: NodeState, { selected }: NodePolicies,
   const tasks = new Map<string, GatewayTask>()
   const update = (id: string, addresses?: readonly string[]): void => {
     const [before, task, selection] = [tasks.get(id), state.tasks.get(id), selected.get(id)]
-    const after = task && selection && gatewayTask(task, selection, addresses ?? addressesOf(state, task))
+    const after = task && selection && gatewayTask(task, selection, addresses ?? addressesOnHost(state, task))
     if (after === undefined) {
       if (tasks.delete(id)) onChange(true)
       return
@@ -60,14 +59,6 @@ function gatewayTask(task: TaskRecord, selection: Selection, addresses: readonly
   const rules = pod === undefined ? selection.egress?.policies.flatMap(({ spec }) => spec.egress!) : undefined
   return { task, selection, addresses, device: { name, policies: specsOf(selection), pod },
     restricted: rules === undefined ? null : { id: task.id, device: name, addresses, rules } }
-}
-
-export function addressesOf(state: NodeState, { endpoints, routed, wayOut }: TaskRecord): string[] {
-  if (routed !== true) return wayOut && state.wayOut ? [wayOut.address, address6Of(state.wayOut, wayOut.address)] : []
-  return endpoints.flatMap(({ address, network: id }) => {
-    const network = state.networks.get(id)
-    return [address, (network && ipv6Of(network, address)) ?? []].flat()
-  })
 }
 
 /** The host's end of the task's veth pair. */

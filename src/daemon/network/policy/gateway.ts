@@ -19,6 +19,7 @@ import type { HostFacts } from '../host/facts.ts'
 import { prepareDigests } from '../host/nft-changes.ts'
 import type { HostFeature, HostPlan } from '../host/plan.ts'
 import type { HostReconciler } from '../host/reconciler.ts'
+import { addressesOnHost } from '../networks/plugs.ts'
 import type { Needs } from '../parts.ts'
 import { hostPrefix } from '../endpoints/destinations.ts'
 import type { Connections } from './connections.ts'
@@ -26,7 +27,7 @@ import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
 import { Chains, gatewayRules, type GuardedDevice, isEnforced, kernelTestsOf, type LocalPeers, loggedName,
   POLICY_TABLE } from './gateway-rules.ts'
-import { addressesOf, deviceOf, followGatewayTasks, type GatewayTask, specsOf } from './gateway-tasks.ts'
+import { deviceOf, followGatewayTasks, type GatewayTask, specsOf } from './gateway-tasks.ts'
 import { ownSubnets } from './own-subnets.ts'
 import type { NodePolicies } from '../policy-tables/policies.ts'
 
@@ -230,7 +231,7 @@ export class GatewayPolicy implements HostFeature {
     const { policies, state } = this.#parts
     const pods = state.tasks.list().filter(({ routed }) => routed === true)
       .map(task => ({ identity: policies.identities.ofTask(task),
-        cidrs: (this.#tasks.get(task.id)?.addresses ?? addressesOf(state, task)).map(hostPrefix) }))
+        cidrs: (this.#tasks.get(task.id)?.addresses ?? addressesOnHost(state, task)).map(hostPrefix) }))
     return (selector, networkId) => {
       const network = state.networks.get(networkId)
       const { labels = [], service, stack } = selector

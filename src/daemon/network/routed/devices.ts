@@ -87,7 +87,7 @@ export async function removeRouted(task: TaskRecord): Promise<void> {
   })
 }
 
-async function withHost<T>(use: (host: Rtnetlink) => Promise<T>): Promise<T> {
+export async function withHost<T>(use: (host: Rtnetlink) => Promise<T>): Promise<T> {
   const host = openRtnetlink()
   try {
     return await use(host)

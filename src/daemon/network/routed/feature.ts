@@ -36,7 +36,9 @@ export function routedPods({ reconciler, state }: Needs<'state'> & { reconciler:
     plan(host, family) {
       const hasIpv6 = ({ endpoints }: TaskRecord): boolean =>
         host.hasIpv6 && state.networks.get(endpoints[0]!.network)?.subnet6 !== undefined
-      return planRoutedPods(family === 4 ? tasks() : tasks().filter(hasIpv6), host, family)
+      // Any other task may have a TAP on the host too, or be about to get one.
+      const others = state.tasks.list().filter(({ routed }) => routed !== true)
+      return planRoutedPods(family === 4 ? tasks() : tasks().filter(hasIpv6), host, family, others)
     },
     taskDevices: () =>
       tasks().flatMap(task => [
@@ -47,10 +49,11 @@ export function routedPods({ reconciler, state }: Needs<'state'> & { reconciler:
 }
 
 /** Pure. */
-export function planRoutedPods(tasks: readonly TaskRecord[], host: HostFacts, family: Family): HostPlan {
+export function planRoutedPods(tasks: readonly TaskRecord[], host: HostFacts, family: Family,
+  others: readonly TaskRecord[] = []): HostPlan {
   const rules = tasks.length === 0 ? [] : [LOCAL_TASKS_RULE, ...tasks.flatMap(rulesOf)]
   const wanted = new Set(rules.map(ruleText))
-  const taps = new Set(tasks.map(tapOf))
+  const taps = new Set([...tasks, ...others].map(tapOf))
   const orphans = family === 6 ? []
     : [...host.deviceNames].filter(name => hasId(name, [POD_TAP_PREFIX]) && !taps.has(name))
   return {

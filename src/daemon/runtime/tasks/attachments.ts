@@ -7,7 +7,7 @@ import { namesOf } from '../../../cluster/dns/endpoint-names.ts'
 import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { checkNoDevice } from '../../../overlay/interfaces.ts'
-import { withApplied } from '../../network/endpoints/applied.ts'
+import { Applied } from '../../network/endpoints/applied.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -20,7 +20,6 @@ import { WAY_OUT_APART } from './plan.ts'
 import type { Tasks } from './tasks.ts'
 import type { Attachment } from '../../network/networks/views.ts'
 import type { TaskView } from './views.ts'
-import { routeMulticast } from '../../network/endpoints/multicast.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 
 type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
@@ -84,8 +83,9 @@ export class Attachments {
     let plug: PlugRecord | null = null
     try {
       if (task.wayOut === null && this.#egress.isFor([network])) {
-        plug = this.#egress.allocate(task.id,
-          task.givenNetns === null ? freeInterface({ ...task, endpoints }) : WAY_OUT_APART)
+        plug = task.givenNetns !== null ? this.#egress.allocate(task.id, WAY_OUT_APART)
+          : this.#egress.sharedAmong([network]) !== undefined ? this.#egress.share(task.id, endpoint)
+          : this.#egress.allocate(task.id, freeInterface({ ...task, endpoints }))
       }
       this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug, ...withNetwork(task, asked) })
       await this.#tasks.attach(task)
@@ -115,10 +115,7 @@ export class Attachments {
         { task: task.name, network: network.name })
     }
     await this.#letGo(task, endpoint)
-    await withApplied(this.#parts.state, task, async applied => {
-      await routeMulticast(this.#parts, task, applied)
-      await this.#egress.attach(task, applied) // it may have left its last dual-stack network
-    })
+    await this.#tasks.attach(task) // its routes and its egress depend on its networks
     this.#parts.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
     return this.#tasks.view(task.id)
   }
@@ -173,15 +170,30 @@ export class Attachments {
 
   async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
     this.#parts.plane.queueDrops.end(task, [endpoint])
-    await removeEndpoint(netnsOf(task), endpoint)
+    const carriesEgress = task.wayOut?.bridge === endpoint.network
+    await (carriesEgress ? this.#egress.leaveBridge(task) : removeEndpoint(netnsOf(task), endpoint))
     const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
     const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
-    if (!leadOutside(left) && !isOnDefaultBridge(task)) await this.#egress.disconnect(task)
-    this.#parts.state.tasks.update(task, { endpoints: others(), ...withoutNetwork(task, endpoint.network) }, true)
+    const keepsEgress = leadOutside(left) || isOnDefaultBridge(task)
+    if (!keepsEgress && !carriesEgress) await this.#egress.disconnect(task)
+    const wayOut = !carriesEgress ? task.wayOut : keepsEgress ? await this.#nextPlug(task, left) : null
+    this.#parts.state.tasks.update(task, { endpoints: others(), wayOut, ...withoutNetwork(task, endpoint.network) }, true)
     this.#parts.state.taps.delete(endpoint.portId)
     this.#networks.releaseAddress(endpoint.network, endpoint.address)
     writeTaskFiles(this.#parts, task) // its hosts file names its addresses
+  }
+
+  /** For a task that leaves the bridge network of its egress. Another interface is replaced only if it is unchanged. */
+  async #nextPlug(task: TaskRecord, left: readonly NetworkRecord[]): Promise<PlugRecord> {
+    const { plane, state } = this.#parts
+    const bridge = new Applied(state.tasks, task).isSelfManaged ? undefined : this.#egress.sharedAmong(left)
+    const next = task.endpoints.find(({ network }) => network === bridge?.id)
+    if (next === undefined) return this.#egress.allocate(task.id, task.wayOut!.interface)
+    plane.queueDrops.end(task, [next])
+    await removeEndpoint(netnsOf(task), next)
+    state.taps.delete(next.portId)
+    return this.#egress.share(task.id, next)
   }
 }
 

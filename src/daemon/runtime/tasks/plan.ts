@@ -166,23 +166,34 @@ function checkHost(resources: TaskResources | null, isOfService: boolean): void 
 }
 
 /**
- * Its interfaces, as Docker has them: eth1 is the way out, if it gets one; the networks have eth0,
- * eth2, eth3 and so on. Without a network the way out is eth0.
+ * Its interfaces, as Docker has them: eth1 is for egress, if it gets any, and the networks have eth0, eth2, eth3 and so
+ * on. Egress is on eth0 if that is in a bridge network, or if the task sees no network.
  */
 export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, id: string, spec: TaskSpec,
 ): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
   const endpoints: EndpointRecord[] = []
+  const all = spec.networks.map(wanted => ({ wanted, network: networks.find(wanted.network) }))
   // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
   const hasWayOut = spec.isHandedOver !== true && spec.routed !== true && spec.hostNetwork !== true
-    && spec.isIsolated !== true && egress.isFor(spec.networks.map(({ network }) => networks.find(network)))
+    && spec.isIsolated !== true && egress.isFor(all.map(({ network }) => network))
   if (!hasWayOut) checkHostsWithoutEgress(parts, spec)
+  const shared = hasWayOut && spec.netns === undefined
+    ? egress.sharedAmong(all.map(({ network }) => network), hasHostPort(parts, spec))
+    : undefined
+  const isBridge = shared?.bridge !== undefined
+  if (isBridge) all.sort((a, b) => Number(b.network === shared) - Number(a.network === shared))
+  const seen = all.filter(({ network }) => isBridge || network !== shared)
+  const named = new Set(isBridge ? all.map(({ wanted }) => wanted.interface) : [])
+  const names = Array.from({ length: 2 * all.length + 1 }, (_, n) => `eth${n}`)
+    .filter(name => !named.has(name) && (name !== WAY_OUT_INTERFACE || !hasWayOut || isBridge))
   try {
-    for (const [n, wanted] of spec.networks.entries()) {
-      const network = networks.find(wanted.network)
+    for (const one of all) {
+      const { network, wanted } = one
       if (endpoints.some(endpoint => endpoint.network === network.id)) {
         throw new UsageError(`network "${network.name}" is specified multiple times`)
       }
-      const device = wanted.interface ?? `eth${hasWayOut && n > 0 ? n + 1 : n}`
+      const device = !seen.includes(one) ? seen.length === 0 ? 'eth0' : WAY_OUT_INTERFACE
+        : wanted.interface ?? names[seen.indexOf(one)]!
       if (endpoints.some(endpoint => endpoint.interface === device)) {
         throw new UsageError(`duplicate interface name "${device}"; specify a distinct name for each interface`)
       }
@@ -194,6 +205,8 @@ export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, 
       })
       Object.assign(endpoints.at(-1)!, parts.state.nextPort(endpoints.slice(0, -1)))
     }
+    const endpoint = endpoints.find(({ network }) => network === shared?.id)
+    if (endpoint !== undefined) return { endpoints, wayOut: egress.share(id, endpoint) }
     const isApart = spec.netns !== undefined || endpoints.some(one => one.interface === WAY_OUT_INTERFACE)
     const device = endpoints.length === 0 ? 'eth0' : isApart ? WAY_OUT_APART : WAY_OUT_INTERFACE
     return { endpoints, wayOut: hasWayOut ? egress.allocate(id, device) : null }
@@ -201,6 +214,10 @@ export function planEndpoints(parts: Parts, networks: Networks, egress: Egress, 
     for (const { network, address } of endpoints) networks.releaseAddress(network, address)
     throw error
   }
+}
+
+function hasHostPort({ state: { link } }: Parts, { service }: TaskSpec): boolean {
+  return link?.records.services.get(service?.service ?? '')?.spec.ports.some(({ mode }) => mode === 'host') === true
 }
 
 /** The lease of a service's slot can move while its task waits for an image or for its predecessor. */
