@@ -154,7 +154,7 @@ lab.test('host access to a bridge network passes through the endpoint of the hos
   t.equal(await ask('client', 'tcp', NODE, 8080), `172.30.0.10 ${CLIENT}`)
   for (const where of ['node1', await placeOf('b')])
     for (const to of [host, '172.30.0.1']) t.equal(await ask(where, 'tcp', to, 8080), '172.30.0.10 172.30.0.1')
-  t.equal((await lab.run('node1', 'tapmesh', 'doctor')).code, 0)
+  t.match(await lab.run('node1', 'tapmesh', 'doctor'), { code: 0 })
 })
 
 lab.test('nothing of a bridge network stays on the host, and its subnet can be used again at once', async () => {
@@ -196,7 +196,7 @@ lab.test('beside an overlay network it arrives on eth1, also over IPv6', async t
     '--network wire -p mode=host,published=8092,target=80,source=preserve', '::')
   t.match(await layoutOf(where), [/^eth0 10\./, `eth1 ${address}/16`, 'default via 172.18.0.1 dev eth1'])
   await untilReply(`${address6} ${CLIENT6}`, 'client', 'tcp', NODE6, 8092)
-  t.equal((await lab.run('node1', 'tapmesh', 'doctor')).code, 0)
+  t.match(await lab.run('node1', 'tapmesh', 'doctor'), { code: 0 })
 })
 
 lab.test('while the cluster is held for a downgrade, new tasks have the interfaces of 0.4.0', async t => {

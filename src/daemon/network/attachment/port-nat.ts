@@ -1,12 +1,11 @@
 // The nftables table in the namespace of a task that translates the traffic of its published ports.
 import { familyOf } from '../../../base/ip.ts'
-import { INGRESS_SUBNET6, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { NftTables } from '../../../kernel/firewall/nft-tables.ts'
 import { changeNft, type NftCommand } from '../../../kernel/firewall/nft.ts'
 import { startIn } from '../../../kernel/namespace/netns.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { PlugRecord, TaskRecord } from '../../store/state.ts'
-import { plugAddresses } from '../networks/plugs.ts'
+import { ingressTranslations } from '../networks/plugs.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { type DatagramPort, datagramPorts } from '../endpoints/ingress-routes.ts'
 import { device, field, match, NftTable, PRIORITY_DESTINATION_NAT, PRIORITY_SOURCE_NAT } from '../host/nft-rules.ts'
@@ -46,15 +45,7 @@ export function publishedSourceRules(ports: readonly DatagramPort[], egress: str
   ]
 }
 
-/** From the task's ingress addresses to its egress addresses, if one interface carries both: see shared-interface.ts. */
-export function ingressTranslations(state: NodeState, task: TaskRecord): { from: string; to: string }[] {
-  const endpoint = task.endpoints.find(({ network }) => network === task.wayOut?.ingress)
-  const [network, addresses] = [state.networks.get(endpoint?.network ?? ''), plugAddresses(state, task)]
-  if (endpoint === undefined || network === undefined || addresses === null) return []
-  return [{ from: endpoint.address, to: addresses[4].address },
-    { from: ipv6Of({ subnet: network.subnet, subnet6: INGRESS_SUBNET6 }, endpoint.address)!, to: addresses[6].address }]
-}
-
+/** Makes the published ports arrive at the task's egress address: see shared-interface.ts. */
 export async function translateIngress(state: NodeState, task: TaskRecord): Promise<void> {
   const plug = task.wayOut!
   await writePortNat(netnsOf(task), plug, [

@@ -3,7 +3,7 @@
 // Normally it is an interface of its own in the gateway network. It can also be shared with one endpoint, whose TAP is
 // then on the host: see attachment/shared-interface.ts.
 import { macOf, parseAddress, parseIpPrefix } from '../../../base/ip.ts'
-import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { INGRESS_SUBNET6, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
@@ -52,6 +52,15 @@ export function addressesOnHost(state: State, task: TaskRecord): string[] {
     const network = state.networks.get(id)
     return [address, (network && ipv6Of(network, address)) ?? []].flat()
   })
+}
+
+/** From the task's ingress addresses to its egress addresses, if one interface carries both. */
+export function ingressTranslations(state: State, task: TaskRecord): { from: string; to: string }[] {
+  const endpoint = task.endpoints.find(({ network }) => network === task.wayOut?.ingress)
+  const [network, addresses] = [state.networks.get(endpoint?.network ?? ''), plugAddresses(state, task)]
+  if (endpoint === undefined || network === undefined || addresses === null) return []
+  return [{ from: endpoint.address, to: addresses[4].address },
+    { from: ipv6Of({ subnet: network.subnet, subnet6: INGRESS_SUBNET6 }, endpoint.address)!, to: addresses[6].address }]
 }
 
 /** Of the bridge networks that can give a task egress, the one that Docker prefers: dual-stack, and then by name. */

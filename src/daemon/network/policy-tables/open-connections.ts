@@ -7,7 +7,7 @@ import type { TaskSockets } from '../../../path/policy/sockets.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { ingressTranslations } from '../attachment/port-nat.ts'
+import { ingressTranslations } from '../networks/plugs.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { type NodePolicies, taskNumber } from './policies.ts'
 
