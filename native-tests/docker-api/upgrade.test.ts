@@ -37,7 +37,8 @@ lab.test('an upgrade keeps the status and the process of every container', async
 
 lab.test('they change their phases, and the release takes them back', async t => {
   await sh('docker unpause frozen; docker start fresh; docker pause fresh')
-  await sh('docker restart web')
+  // A container whose egress is in a bridge network would have to stop before a downgrade.
+  await sh('docker network disconnect app web; docker restart web')
   await until('the second run',
     async () =>
       (await lab.run('client', 'curl', '-s', '-m', '5', '192.168.56.11:8080')).stdout

@@ -7,14 +7,12 @@ import { makeTaskId } from '../../../base/ids.ts'
 import { type Family, IpAddress, macOf, parseAddress, parseIpPrefix, parsePrefix } from '../../../base/ip.ts'
 import { requireModules } from '../../../base/requirements.ts'
 import type { Index } from '../../../base/watched-map.ts'
-import { FEATURES } from '../../../cluster/features/level.ts'
 import { DOCKER_GATEWAY } from '../../../cluster/networks/bridge.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { INGRESS_NETWORK, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { deleteLink } from '../../../kernel/netlink/link.ts'
-import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { sharedNetworkOf } from '../../store/task-record.ts'
 import type { HostFacts } from '../host/facts.ts'
@@ -32,7 +30,7 @@ import { WayOutFaults } from './faults.ts'
 import { uplinkMtu } from './mtu.ts'
 import { leadOutside, leadOutsideByIpv6 } from '../endpoints/outside.ts'
 import { planEgress } from './plan.ts'
-import { plugAddresses, preferredBridge } from '../networks/plugs.ts'
+import { mayShareInterfaces, plugAddresses, preferredBridge } from '../networks/plugs.ts'
 import { hasPublicRoute } from './reach.ts'
 import { leadsElsewhere, type Reach, releaseRoutes } from './routes.ts'
 import type { Sender } from './rules.ts'
@@ -194,8 +192,7 @@ export class Egress implements HostFeature {
   /** Which of a new task's networks, if any, shares its egress interface. @param hasHostPort in `host` mode */
   sharedAmong(networks: readonly NetworkRecord[], hasHostPort = false): NetworkRecord | undefined {
     const { modules, state } = this.#parts
-    const heldAt = state.link?.records.settings.get(KEY_SETTINGS)?.maxLevel ?? Infinity
-    if (modules.missing.has('redirect') || heldAt < FEATURES.sharedInterfaces) return undefined
+    if (modules.missing.has('redirect') || !mayShareInterfaces(state)) return undefined
     // Without IPv6 egress, such a task could not reply to the IPv6 clients of other nodes.
     if (hasHostPort) {
       return this.#hasIpv6 || !leadOutsideByIpv6(networks) ? networks.find(({ vni }) => vni === VNI_INGRESS) : undefined

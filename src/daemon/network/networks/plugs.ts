@@ -3,9 +3,11 @@
 // Normally it is an interface of its own in the gateway network. It can also be shared with one endpoint, whose TAP is
 // then on the host: see attachment/shared-interface.ts.
 import { macOf, parseAddress, parseIpPrefix } from '../../../base/ip.ts'
+import { FEATURES } from '../../../cluster/features/level.ts'
 import { INGRESS_SUBNET6, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { address6Of, gateway6Of, type GatewayAddress, gatewayOf } from './gateway-subnet.ts'
 
@@ -61,6 +63,11 @@ export function ingressTranslations(state: State, task: TaskRecord): { from: str
   if (endpoint === undefined || network === undefined || addresses === null) return []
   return [{ from: endpoint.address, to: addresses[4].address },
     { from: ipv6Of({ subnet: network.subnet, subnet6: INGRESS_SUBNET6 }, endpoint.address)!, to: addresses[6].address }]
+}
+
+/** False while the cluster is held for a downgrade. */
+export function mayShareInterfaces({ link }: Pick<NodeState, 'link'>): boolean {
+  return (link?.records.settings.get(KEY_SETTINGS)?.maxLevel ?? Infinity) >= FEATURES.sharedInterfaces
 }
 
 /** Of the bridge networks that can give a task egress, the one that Docker prefers: dual-stack, and then by name. */

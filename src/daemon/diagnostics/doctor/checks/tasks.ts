@@ -4,11 +4,13 @@ import { until } from '../../../../base/until.ts'
 import { shortList } from '../../../../cluster/services/placement/minority.ts'
 import { isProcess } from '../../../../kernel/process/processes.ts'
 import { openPorts } from '../../../../kernel/socket/port-holders.ts'
+import { mayShareInterfaces } from '../../../network/networks/plugs.ts'
 import { bindSourcesOf, findHungSource } from '../../../runtime/tasks/bind-sources.ts'
 import { namedByGuest } from '../../../store/network-owner.ts'
 import { tasksOf } from '../../../store/records/facts.ts'
 import type { TaskRecord } from '../../../store/state.ts'
 import { hasEnded, isAttached, phaseOf } from '../../../store/task-phase.ts'
+import { sharedNetworkOf } from '../../../store/task-record.ts'
 import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'tasks'
@@ -28,7 +30,7 @@ export const tasks: Check = {
   run: async (parts, signal) => {
     const [dead, blocked] = await Promise.all([deadTasks(parts, signal), blockedTasks(parts)])
     return findingsOf(NAME, parts, [...dead, ...blocked, ...brokenTasks(parts), ...strandedGuests(parts),
-      ...pausedTasks(parts), ...deafTasks(parts)])
+      ...pausedTasks(parts), ...deafTasks(parts), ...newerTasks(parts)])
   },
 }
 
@@ -129,6 +131,18 @@ function deafTasks({ clock, state: { link, tasks: records } }: Parts): Problem[]
         'make the program listen on that port of all addresses, not only of 127.0.0.1, or publish another target port',
     }
   })
+}
+
+/** Tasks that started before the cluster was held for a downgrade, with interfaces that the older release lacks. */
+function newerTasks({ state }: Parts): Problem[] {
+  const names = state.tasks.list().filter(task => sharedNetworkOf(task) !== undefined).map(({ name }) => name).sort()
+  if (names.length === 0 || mayShareInterfaces(state)) return []
+  return [{
+    severity: 'warning',
+    text: `earlier releases cannot adopt ${shortList(names)}, whose egress interface also carries a network`,
+    mend:
+      'before you downgrade, run `docker restart` for such a container, and `tapmesh service update --force` for a service',
+  }]
 }
 
 /** Guests of `--network container:NAME` whose owner has stopped since they joined it. */
