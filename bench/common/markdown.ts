@@ -4,7 +4,8 @@ import type { Machine } from './machine.ts'
 export type Conditions = Readonly<{
   machine: Machine
   versions: Readonly<Record<string, string>>
-  disturbed: number
+  /** Absent: the benchmark does not measure it. */
+  disturbed?: number
 }>
 
 /** @param lines the heading first. Columns are padded, so the table is also readable on a terminal. */
@@ -40,6 +41,6 @@ export function conditionLines({ machine, versions, disturbed }: Conditions): st
     `- Machine: ${machine.cores} cores (${machine.processor}), ${machine.memoryGb} GB, Linux ${machine.kernel}. `
     + `A system call takes ${machine.systemCallNs} ns, and a round trip to a sleeping thread ${machine.wakeMicros} µs.`,
     `- Software: ${Object.entries(versions).map(([name, version]) => `${name} ${version}`).join(', ')}.`,
-    `- Samples disturbed by other processes: ${disturbed}.`,
+    ...disturbed === undefined ? [] : [`- Samples disturbed by other processes: ${disturbed}.`],
   ]
 }
