@@ -74,7 +74,7 @@ lab.test('containers on a worker keep all addresses, in any order and without a 
     sh(`for name in ${CONTAINERS.join(' ')}; do
       docker exec $name ip address | awk '/ether|scope global/ { print $2 }' | sort; done`)
   const before = await addresses()
-  t.equal(before.split('\n').length, 2 * 9 + 2, 'MAC, IPv4 and IPv6 of three interfaces; c has only IPv4 egress')
+  t.equal(before.split('\n').length, 2 * 6 + 2, 'MAC, IPv4 and IPv6 of two interfaces; c has only IPv4 egress')
   const { endpoints } = await lab.task(NODE, 'a')
   const onWire = endpoints.find(({ network }) => network === 'wire')!.address.split('/')[0]
   let runs = 1

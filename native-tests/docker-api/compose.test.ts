@@ -64,7 +64,7 @@ lab.test('up starts the services in order, and they reach each other by name', a
     'api:running:\ndb:running:healthy\nweb:running:')
   t.equal(await docker('network', 'inspect', '-f', '{{.Driver}} {{.Scope}} {{len .Containers}}', 'shop_default'),
     'bridge local 3')
-  t.equal(await compose('exec', '-T', 'web', 'cat', '/sys/class/net/eth0/mtu', '/sys/class/net/eth1/mtu'), '1300\n1300')
+  t.equal(await compose('exec', '-T', 'web', 'cat', '/sys/class/net/eth0/mtu'), '1300')
 })
 
 lab.test('logs, exec and run work', async t => {

@@ -74,12 +74,12 @@ lab.test('a client that is bound to an interface reaches a port, and its MSS fit
   await sh('ip route del 192.168.56.1 dev eth1')
 })
 
-lab.test("a bridge network's MTU limits its container's egress interface too", async t => {
+lab.test("a bridge network's MTU is not limited by the tunnel", async t => {
   const mtus = (mtu: number) => sh(`docker network create -o com.docker.network.driver.mtu=${mtu} sized >/dev/null
-    docker run --rm --network sized box:1 cat /sys/class/net/eth0/mtu /sys/class/net/eth1/mtu
+    docker run --rm --network sized box:1 cat /sys/class/net/eth0/mtu
     docker network rm sized >/dev/null`)
-  t.equal(await mtus(1300), '1300\n1300')
-  t.equal(await mtus(1480), '1450\n1480')
+  t.equal(await mtus(1300), '1300')
+  t.equal(await mtus(1480), '1480')
   t.match(await docker('network', 'create', '-o', 'com.docker.network.bridge.enable_icc=false', 'docker_gwbridge'),
     { code: 1, stderr: /set egress\.mtu or egress\.subnet/ })
 })

@@ -105,8 +105,12 @@ lab.test('a container routes between bridge networks, and a policy trusts only t
 lab.test('the host accepts a foreign source from an exposed bridge network only if it routes it there', async t => {
   await lab.tapmesh('node1', 'network', 'expose', 'vpn_right')
   const { address, address6, interface: device } = (await lab.client('node1').network('vpn_right')).exposure!
+  // The host has a route of its own to the client's first addresses.
+  await compose('exec', '-T', 'client', '/bin/sh', '-ec', `ip address add 172.20.1.77/24 dev eth0
+    ip address add fd00:20:1::77/64 dev eth0 nodad
+    ip route add ${address} via 172.20.1.9 src 172.20.1.77; ip route add ${address6} via fd00:20:1::9 src fd00:20:1::77`)
   await lab.out('node1', 'nft', `table inet seen { chain input { type filter hook input priority 10;
-    ip saddr 172.20.1.5 counter; ip6 saddr fd00:20:1::5 counter; }; }`)
+    ip saddr 172.20.1.77 counter; ip6 saddr fd00:20:1::77 counter; }; }`)
   const seen = async () => (await lab.out('node1', 'nft', 'list table inet seen')).match(/packets \d+/g)!.join()
   const ping = async (task: string, host: string) =>
     (await inTask('node1', task, '/bin/busybox', 'ping', '-c1', '-W2', host)).code === 0

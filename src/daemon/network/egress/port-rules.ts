@@ -53,7 +53,7 @@ export function containerPortRules(table: NftTable, ports: readonly ForwardedPor
     table.rule('forward', 'allow published ports', toTask, IS_TRANSLATED, ACCEPT),
     table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT, 'ports-postrouting'),
     table.regularChain('local-client'),
-    table.rule('ports-postrouting', 'replies to local clients return through the host', toTask, IS_TRANSLATED,
+    table.rule('ports-postrouting', 'replies to local clients return through the host', IS_TRANSLATED,
       table.address('saddr', '==', LOOPBACK, ...gateways.map(({ subnet }) => subnet)), goto('local-client')),
     ...gateways.map(({ address, subnet }) =>
       table.rule('local-client', 'use the gateway address', table.address('daddr', '==', subnet), {

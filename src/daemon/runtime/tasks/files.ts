@@ -122,7 +122,7 @@ export function prepareContainer(rootfs: string, directory: string, layer: strin
  */
 export function namedAddresses({ endpoints, wayOut }: Pick<TaskRecord, 'endpoints' | 'wayOut'>,
   networks: readonly Pick<NetworkRecord, 'id' | 'vni' | 'subnet' | 'subnet6'>[]): string[] {
-  if (wayOut !== null && endpoints.every(({ network }) => network === wayOut.ingress)) return [wayOut.address]
+  if (wayOut && endpoints.every(({ network }) => network === wayOut.ingress)) return [wayOut.address]
   const chosen = chosenOf(endpoints.map(({ address, network: which, noIpv6 }) => {
     const network = networks.find(({ id }) => id === which)
     return { address, address6: network && noIpv6 === undefined ? ipv6Of(network, address) : null, vni: network?.vni ?? 0 }
