@@ -63,6 +63,15 @@ lab.test('published ports are reachable from other hosts, the node and other con
   for (const name of ['all', 'web']) t.equal(await sh(`docker exec ${name} wget -qO- ${ADDRESS}:8080`), 'run')
 })
 
+lab.test('a container that starts in an internal network publishes its ports when it gets egress', async t => {
+  await sh(`docker network create --internal inner; docker network create outer
+    docker run -d --name late --network inner --stop-timeout 0 -p 8089:80 box:1`)
+  t.equal(await page('client', `${ADDRESS}:8089`), '')
+  await sh('docker network connect outer late')
+  await until('the port', async () => await page('client', `${ADDRESS}:8089`) === 'run\n')
+  await sh('docker rm -f late; docker network rm inner outer')
+})
+
 lab.test('a client that is bound to an interface reaches a port, and its MSS fits its route', async t => {
   for (const [device, address] of [['eth1', `${ADDRESS}:8080`], ['lo', '127.0.0.1:8081']]) {
     t.equal(await lab.out(NODE, 'curl', '-sS', '-m', '20', '--interface', `if!${device}`, address), 'run\n', device)

@@ -37,15 +37,16 @@ lab.test('an upgrade keeps the status and the process of every container', async
 
 lab.test('they change their phases, and the release takes them back', async t => {
   await sh('docker unpause frozen; docker start fresh; docker pause fresh')
-  // A container whose egress is in a bridge network would have to stop before a downgrade.
-  await sh('docker network disconnect app web; docker restart web')
+  await sh('docker restart web')
   await until('the second run',
     async () =>
       (await lab.run('client', 'curl', '-s', '-m', '5', '192.168.56.11:8080')).stdout
         .startsWith('run\nrun\n'))
+  await sh('docker stop web') // earlier releases cannot adopt its interface
   const before = await containers()
-  t.match(before, /web running.*\n.*frozen running.*\n.*fresh paused/)
+  t.match(before, /web exited.*\n.*frozen running.*\n.*fresh paused/)
   await old.daemon(NODE, 'planned-restart')
   t.equal(await containers(), before)
-  t.match(await page(), /^run\nrun\n/)
+  await sh('docker start web')
+  await until('the third run', async () => (await page().catch(() => '')).startsWith('run\n'.repeat(3)))
 })

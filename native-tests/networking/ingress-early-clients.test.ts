@@ -39,7 +39,9 @@ lab.test('UDP flows that started before the port was published', async t => {
 
 // Otherwise the conversation would start, and its client address would change when the daemon deletes the conntrack entry.
 lab.test('until the host masquerades such a client, replies to it do not use the ingress network', async t => {
-  const [server] = /echo\.1\.\w+/.exec(await lab.tapmesh('node1', 'ps'))!
+  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'mesh', '--network', 'dual', '--publish',
+    'published=5354,target=53,protocol=udp,source=preserve', '--', 'python3', '-c', SERVER)
+  const [server] = /mesh\.1\.\w+/.exec(await lab.tapmesh('node1', 'ps'))!
   const routeOf = async (task: string, ...query: string[]) =>
     JSON.parse(await lab.tapmesh('node1', 'exec', task, 'ip', '-j', 'route', 'get', ...query))[0]
   for (const host of ['192.168.56.11', 'fd00:56::11']) {

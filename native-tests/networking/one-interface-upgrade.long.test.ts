@@ -45,7 +45,7 @@ async function talk(): Promise<() => Promise<void>> {
 lab.test('an upgrade breaks no connection, and a container gets one interface when it next starts', async t => {
   await old.daemon('node1', 'start')
   await loadBox(lab, 'node1', 'localhost/box:1', { Cmd: ECHO.split(' '), StopSignal: 'SIGKILL' })
-  lab.start('client', 'busybox', ...ECHO.split(' '))
+  lab.start('client', 'sh', '-c', `exec busybox ${ECHO} >/dev/null 2>&1`) // its children would keep the pipes open
   await sh(`docker network create app; docker swarm init --advertise-addr ${NODE}
     docker run -d --name a --network app -p 8080:80 localhost/box:1; docker run -d --name b --network app localhost/box:1
     tapmesh service create -q --name edge -p mode=host,published=8081,target=80 --image localhost/box:1`)

@@ -174,8 +174,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const cgroups = new TaskCgroups(log, config.host.taskThreadsPercent)
   const drift = new Drift()
   const tasks = new Tasks({ ...base, networks, changes, dns, drift, egress, reconciler, policy: gatewayPolicy }, cgroups)
-  const attachments = new Attachments(base, networks, tasks, egress)
   const containerPorts = new ContainerPorts(base)
+  const attachments = new Attachments({ ...base, ports: containerPorts }, networks, tasks, egress)
   const containers = new Containers({ ...base, networks, tasks, egress, changes, addresses,
     ports: containerPorts })
   const engines = new EngineEndpoints({ ...base, networks, tasks, egress, changes, addresses, host })

@@ -33,7 +33,7 @@ export function route(plane: Plane, slot: number, network: number): void {
   toPlace(plane, slot, network, stationWord(plane.tables, station, STATION_PLACE), mayBeBackend(plane, station))
 }
 
-/** Addresses plane.frame to the owner of its destination, or else to the network's gateway. Returns that station. */
+/** Addresses plane.frame to the owner of its destination, or else to the network's gateway. Returns its row. */
 export function nextHop(plane: Plane, network: number): number {
   const { tables } = plane
   const owner = findOwner(plane, network)
@@ -42,13 +42,16 @@ export function nextHop(plane: Plane, network: number): number {
   return station
 }
 
-function findOwner({ frame, ring: { view }, tables }: Plane, network: number): number {
+function findOwner(plane: Plane, network: number): number {
+  const { frame, tables } = plane
+  const { view } = plane.ring
   const address = frame.etherType === ETHERTYPE_IPV4 ? ipv4Destination(view, frame.l3At)
     : ipv4OfIpv6(tables, network, view, frame.l3At + IPV6_DESTINATION)
   return findStationByAddress(tables, network, address)
 }
 
-function addressTo({ frame, ring, tables }: Plane, station: number): void {
+function addressTo(plane: Plane, station: number): void {
+  const { frame, ring, tables } = plane
   frame.destinationHigh = stationWord(tables, station, STATION_KEY) & 0xffff
   frame.destinationLow = stationWord(tables, station, STATION_MAC_LOW)
   writeMac(ring.view, frame.at, frame.destinationHigh, frame.destinationLow)

@@ -1,5 +1,6 @@
 // Shows the packet workers which TCP connections a running task has when a policy first selects it.
 import type { Log } from '../../../base/log.ts'
+import { INGRESS_SUBNET6, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { tcpSockets } from '../../../kernel/socket/tcp-listeners.ts'
@@ -7,7 +8,6 @@ import type { TaskSockets } from '../../../path/policy/sockets.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { Datapath } from '../../../overlay/workers/datapath.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { ingressTranslations } from '../networks/plugs.ts'
 import { netnsOf } from '../endpoints/endpoints.ts'
 import { type NodePolicies, taskNumber } from './policies.ts'
 
@@ -35,13 +35,16 @@ export function watchOpenConnections({ log, policies, state, tunnel }: Parts): v
   })
 }
 
-/** Undoes the NAT of published ports in the task. An IPv6 socket has an IPv4 address in its last bytes. */
-function asInDataPlane(state: NodeState, task: TaskRecord, sockets: TaskSockets): TaskSockets {
-  const translations = ingressTranslations(state, task).map(({ from, to }) =>
-    [octetsOfIp(from), octetsOfIp(to)] as const
-  )
-  return { ...sockets, connections: sockets.connections.map(one => {
-    const [from] = translations.find(([, to]) => one.address.subarray(-to.length).equals(to)) ?? []
-    return from === undefined ? one : { ...one, address: Buffer.concat([one.address.subarray(0, -from.length), from]) }
-  }) }
+/** If NAT in the task hides its ingress address, the workers may know any of its connections under that address. */
+function asInDataPlane({ networks }: NodeState, { endpoints, wayOut }: TaskRecord, sockets: TaskSockets): TaskSockets {
+  const endpoint = endpoints.find(({ network }) => network === wayOut?.ingress)
+  const subnet = networks.get(endpoint?.network ?? '')?.subnet
+  if (endpoint === undefined || subnet === undefined) return sockets
+  const address4 = octetsOfIp(endpoint.address)
+  const address6 = octetsOfIp(ipv6Of({ subnet, subnet6: INGRESS_SUBNET6 }, endpoint.address)!)
+  const translated = sockets.connections.map(one => {
+    const isIpv4 = one.address.length === address4.length || one.address.readUInt32BE() === 0 // or mapped to IPv6
+    return { ...one, address: isIpv4 ? Buffer.concat([one.address.subarray(0, -address4.length), address4]) : address6 }
+  })
+  return { ...sockets, connections: [...sockets.connections, ...translated] }
 }

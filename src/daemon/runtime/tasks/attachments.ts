@@ -9,6 +9,7 @@ import { NETWORKS_PER_TASK_MAX } from '../../../cluster/services/spec/limits.ts'
 import { checkNoDevice } from '../../../overlay/interfaces.ts'
 import { Applied } from '../../network/endpoints/applied.ts'
 import { leadOutside } from '../../network/endpoints/outside.ts'
+import type { ContainerPorts } from '../../network/egress/container-ports.ts'
 import type { Egress } from '../../network/egress/egress.ts'
 import type { Needs } from '../../network/parts.ts'
 import { builtInNetworkOf } from '../../store/container-record.ts'
@@ -22,7 +23,7 @@ import type { Attachment } from '../../network/networks/views.ts'
 import type { TaskView } from './views.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 
-type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'state' | 'plane'> & Readonly<{ ports: ContainerPorts }>
 
 export class Attachments {
   readonly #parts: Parts
@@ -87,10 +88,13 @@ export class Attachments {
           : this.#egress.sharedAmong([network]) !== undefined ? this.#egress.share(task.id, endpoint)
           : this.#egress.allocate(task.id, freeInterface({ ...task, endpoints }))
       }
-      this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug, ...withNetwork(task, asked) })
+      // A container that started without egress has published nothing yet.
+      const boundPorts = task.boundPorts ?? this.#parts.ports.bind(task, plug === null ? [] : task.container?.ports ?? [])
+      this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug, boundPorts, ...withNetwork(task, asked) })
       await this.#tasks.attach(task)
     } catch (error) {
       if (task.wayOut === null) this.#egress.release(plug)
+      if (task.boundPorts === undefined) this.#parts.ports.release(task.id)
       await this.#letGo(task, endpoint)
       throw error
     }
