@@ -103,6 +103,23 @@ export async function testPlatform({ linux, machine, pageBytes, target }: Platfo
     t.match(await lab.sh('node1/a', `ping -c 1 -w 30 ${INTERNET}`), `bytes from ${INTERNET}`)
   })
 
+  test('one interface carries egress and a bridge network, or a port in host mode', async t => {
+    await lab.sh('node1', `${CURL} --unix-socket /run/tapmesh/docker.sock http://docker/networks/create \
+      --json '{"Name": "near", "Driver": "bridge", "IPAM": {"Config": [{"Subnet": "172.30.0.0/24"}]}}'`)
+    await lab.post<TaskRun>('node1', 'tasks',
+      { name: 'c', command: SERVER, networks: [{ network: 'near', address: '172.30.0.10' }] })
+    await lab.post<TaskRun>('node1', 'tasks', { name: 'd', networks: [{ network: 'near' }] })
+    t.equal(await lab.sh('node1/d', `await ${CURL} http://172.30.0.10/; ${CURL} http://172.30.0.10/large | md5sum`),
+      checksum)
+    t.match(await lab.sh('node1/d', `ip route get ${INTERNET}; ping -c 1 -w 30 ${INTERNET}`), 'via 172.30.0.1 dev eth0')
+    await lab.post<ServiceCreate>('node1', 'services', { name: 'edge', constraints: ['node.hostname==node1'],
+      ports: [{ published: 8081, target: 80, mode: 'host' }],
+      command: ['sh', '-c',
+        `exec ${SERVER.join(' ')} -p $(ip route get ${INTERNET} | grep -oP 'eth0 src \\K\\S+'):80`] })
+    t.equal(await lab.sh('client', `await ${CURL} http://node1:8081/; ${CURL} http://node1:8081/large | md5sum`),
+      checksum)
+  })
+
   test('doctor finds no problem, and misses no addon', async t => {
     const { code, stdout } = await lab.run('node1', 'tapmesh doctor')
     t.match({ code, stdout }, { code: 0, stdout: /^\d+ checks found no problems\n/ })
