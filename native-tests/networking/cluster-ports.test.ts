@@ -154,6 +154,32 @@ lab.test('the rules hold without a daemon, and return after a flush', async t =>
   await lab.daemon('node1', 'start')
 })
 
+lab.test('a pod reaches a translated address on the tunnel port, unless it leads to a node or out of the cluster', async t => {
+  const client = lab.client('node1')
+  await client.createNetwork({ name: 'translated', subnet: '10.245.0.0/16' })
+  const host = (await client.exposeNetwork('translated')).exposure!.address!
+  for (const [name, address] of [['front', '10.245.1.1'], ['back', '10.245.1.2']] as const) {
+    await lab.out('node1', 'ip', 'netns', 'add', name)
+    await client.runTask({ name, netns: `/run/netns/${name}`, routed: true,
+      networks: [{ network: 'translated', address }] })
+  }
+  const targets = { 'node1/back': '10.245.1.2', node1: host, node2: IPV4.ofNode('node2'), client: IPV4.client }
+  // As kube-proxy does for Services.
+  await lab.out('node1', 'nft', `table ip services { chain in { type nat hook prerouting priority -100
+    ${Object.values(targets).map((to, n) => `ip daddr 10.96.0.${n + 1} dnat to ${to}`).join('\n')}
+  }; }`)
+  await lab.out('node1/back', 'nft', WITNESS)
+  for (const [n, [name, address]] of Object.entries(targets).entries()) {
+    const expected = name === 'node1/back' ? [HARMLESS, TUNNEL] : [HARMLESS]
+    for (const to of [`10.96.0.${n + 1}`, address]) {
+      const packets = [`udp,0,${to},${TUNNEL}`, `udp,${TUNNEL},${to},${TUNNEL}`, `udp,0,${to},${HARMLESS}`]
+      t.same(await reached(name, 'node1/front', packets, expected), expected, `${name} at ${to}`)
+    }
+  }
+  await lab.out('node1', 'nft', 'delete', 'table', 'ip', 'services')
+  await lab.tapmesh('node1', 'rm', '-f', 'front', 'back')
+})
+
 lab.test('with egress disabled, a routed pod reaches no cluster port, but those ports of other pods', async t => {
   await lab.tapmesh('node1', 'rm', '-f', 'task')
   appendFileSync(lab.path('node1', '/etc/tapmesh/tapmesh.yaml'), '\negress: {enabled: false}\n')

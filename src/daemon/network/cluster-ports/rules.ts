@@ -94,7 +94,7 @@ function postrouting({ own, tunnelPort, tunnels, uid }: ClusterPortsPlan): Rule[
     ['replies of published ports', device('iifname', INGRESS_DEVICE), goto('to-other-hosts')],
     ...TASK_DEVICES.map((name): Rule => ['to tasks', device('oifname', name), ACCEPT]),
     ...TASK_DEVICES.flatMap((name): Rule[] => [
-      // Such a packet bypasses conntrack, so it would leave with the task's private address.
+      // A task's would bypass conntrack and keep its private address. A pod's would pass for the node's own VXLAN.
       ['the tunnel port of any host', device('iifname', name), port('udp', 'dport', tunnelPort), COUNTED, DROP],
       ['from tasks', device('iifname', name), goto('to-other-hosts')],
     ]),

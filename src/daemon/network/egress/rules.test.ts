@@ -54,10 +54,10 @@ test('without tasks nobody comes in, and no connection is followed', t => {
   t.notRegex(JSON.stringify(commands), /"ct"|"nat"|masquerade/)
 })
 
-test('tunnels are not followed, neither in nor out', t => {
-  for (const chain of ['untracked-prerouting', 'untracked-output']) {
-    t.deepEqual(rulesOf(egressRules(PLAN), chain), ['dport == 4789, notrack'])
-  }
+test('tunnels are not tracked, but packets of pods for the same port are', t => {
+  t.deepEqual(rulesOf(egressRules(PLAN), 'untracked-output'), ['dport == 4789, notrack'])
+  t.deepEqual(rulesOf(egressRules(PLAN), 'untracked-prerouting'),
+    ['dport == 4789, iifname != "tmh*", iifname != "tmr*", iifname != "tmt*", notrack'])
 })
 
 test('all of it is in one table, which is made anew, and hooks accept what is not ours', t => {

@@ -1,6 +1,6 @@
 // The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
 import type { Family } from '../../../base/ip.ts'
-import { HOST_END_PREFIX, INGRESS_DEVICE } from '../host/names.ts'
+import { HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, jump, MASQUERADE, masqueradeFromOtherPort, match,
@@ -46,10 +46,13 @@ export function egressRules(
   const [fromTask, toTask] = [device('iifname', ours), device('oifname', ours)]
   const isForeign = table.address('saddr', '!=', subnet)
   const isEgress = [table.address('saddr', '==', subnet), ...otherDevice('oifname', [ours])]
+  // kube-proxy must translate a pod's packets for a Service on that port. cluster-ports/rules.ts drops those that leave.
+  const isNotFromPod = otherDevice('iifname', OVERLAY_PREFIXES.map(prefix => `${prefix}*`))
   return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
-      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort), { notrack: null }),
+      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort),
+        ...hook === 'prerouting' ? isNotFromPod : [], { notrack: null }),
     ]),
     // This includes packets for the host, such as router advertisements.
     ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, spoofingTest(senders)].map(test =>
