@@ -86,8 +86,8 @@ export type NetworkConnect = z.input<typeof networkConnect>
 /** POST /v1/networks/:network/expose */
 export const networkExpose = z.strictObject({
   route: z.boolean().optional().describe('Forward traffic from other hosts into the network; default: unchanged'),
-  pods: z.boolean().optional().describe('Report firewall rules that block routed pods even before one exists, '
-    + 'until the network is hidden or the daemon restarts'),
+  pods: z.boolean().optional().describe('Until the network is hidden, report firewall rules that block routed pods '
+    + 'even before one exists, and act as with the setting egress.onDemand'),
 })
 
 /** POST /v1/networks/:network/disconnect */

@@ -107,6 +107,8 @@ const wayOut = {
 }
 const egress = section({
   ...wayOut,
+  onDemand: yesNo.default(false).describe('Route the gateway subnet on the host only while a task has an egress '
+    + 'interface, which pods do not. Always on after `cni install`.'),
   mtu: z.int().min(576).max(65_535).optional().meta({ ...RELOADS, defaultText: "that of the host's default route" })
     .describe("MTU of the tasks' egress interfaces. A network that was created with a lower MTU lowers it for its tasks."),
 })

@@ -244,8 +244,8 @@ for (const [name, alias] of Object.entries(ALIASES)) {
 
 test('both names of a section can be mixed, and values are compared after parsing', t => {
   const config = parseConfig('{egress: {enabled: "no"}, wayOut: {enabled: false, subnet: 172.29.0.0/16}}', 'x')
-  t.deepEqual(config.egress, { enabled: false, subnet: '172.29.0.0/16' })
-  t.deepEqual(config.wayOut, config.egress)
+  t.deepEqual(config.wayOut, { enabled: false, subnet: '172.29.0.0/16' })
+  t.like(config.egress, config.wayOut)
   t.is(parseConfig('tasks: {logMaxBytes: "70000", logOctetsMax: 70000}', 'x').tasks.logMaxBytes, 70_000)
 })
 

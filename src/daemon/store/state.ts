@@ -55,6 +55,8 @@ const exposure = z.object({
   name: z.string(),
   /** The host forwards traffic from other hosts into the network. */
   route: z.boolean(),
+  /** It was made for routed pods. */
+  isForPods: z.boolean().optional(),
 })
 
 const vtep = z.object({
@@ -74,6 +76,8 @@ const wayOut = z.object({
   lastGiven: z.number().nullable(),
   /** Something of it may be in the kernel. */
   isStanding: z.boolean(),
+  /** The host leaves the subnet alone until a task needs it: there is no gateway device. */
+  isIdle: z.boolean().optional(),
   /** Devices that pass on packets because we told them to, which is to end with the way out. */
   opened: z.array(z.string()),
   /** Its IPv6 address and rules may be in the kernel. */

@@ -11,7 +11,6 @@ import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import { addressedDevices, deviceOfAddress } from '../../../kernel/netlink/device.ts'
 import { uplinkName } from '../../network/host/routes.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
-import type { ExposureRecord } from '../../store/state.ts'
 import { address6Of } from '../../network/networks/gateway-subnet.ts'
 import type { Steered } from '../../network/ingress/steered-ports.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -43,8 +42,6 @@ export class Obstacles {
   #looking: Promise<void> | null = null
   #lookedMs = -Infinity
   #found: readonly ObstacleView[] = []
-  /** Exposures that were made for routed pods. */
-  readonly #forPods = new WeakSet<ExposureRecord>()
   readonly #once = new LogOnce()
 
   constructor(parts: ObstaclesParts) {
@@ -66,10 +63,11 @@ export class Obstacles {
     return this.#found.map(one => ({ ...one, help: [...one.help] }))
   }
 
-  /** Also checks what routed pods need while this network stays exposed, even if there are none yet. */
+  /** Marks the exposure as one for routed pods, and checks what they need even if there are none yet. */
   async expectPods(networkId: string): Promise<void> {
-    const exposure = this.#parts.state.exposures.get(networkId)
-    if (exposure !== undefined) this.#forPods.add(exposure)
+    const { exposures } = this.#parts.state
+    const exposure = exposures.get(networkId)
+    if (exposure !== undefined) exposures.commit(exposure, { isForPods: true })
     await this.#looking // that check started without the pods
     await this.look()
   }
@@ -117,7 +115,7 @@ export class Obstacles {
       containerPorts: family === 4 ? state.tasks.list().flatMap(one => one.boundPorts ?? []) : [],
       exposed: exposures.flatMap(one => inFamily(one) === undefined ? [] : [{ ...one, address: inFamily(one)! }]),
       pod: inFamily(state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]
-        ?? exposures.find(one => this.#forPods.has(one))),
+        ?? exposures.find(one => one.isForPods)),
       wayOut: family === 4 || task === null ? task : wayOut?.hasIpv6 === true ? address6Of(wayOut, task) : null,
       underlay: link === null && state.vteps.size === 0 ? null : {
         tunnels: ifUsed(underlay.device, config.underlay.port, tunnelPeers(state, underlay.address, family)),

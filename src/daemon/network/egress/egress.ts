@@ -121,7 +121,9 @@ export class Egress implements HostFeature {
     // Docker's users set the MTU by creating that network.
     const dockers = state.networks.list().filter(({ name }) => name === DOCKER_GATEWAY)
     const mtu = config.egress.mtu ?? egressMtuOf({ mtu: uplinkMtu(host) }, dockers)
-    this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined, mtu })
+    const isOnDemand = config.egress.onDemand || state.exposures.list().some(({ isForPods }) => isForPods)
+    const isIdle = (isOnDemand && !this.#isUsed[4]) || undefined
+    this.#update({ hasIpv6: (hasDualStack && host.hasIpv6) || undefined, mtu, isIdle })
   }
 
   plan(host: HostFacts, family: Family): HostPlan | null {

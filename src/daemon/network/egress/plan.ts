@@ -14,7 +14,7 @@ import { EGRESS_TABLES, egressRules, type Sender } from './rules.ts'
 
 export type EgressState = Readonly<{
   /** null: there is no gateway network. */
-  network: Pick<WayOutRecord, 'id' | 'subnet' | 'mtu'> | null
+  network: Pick<WayOutRecord, 'id' | 'subnet' | 'mtu' | 'isIdle'> | null
   /** Whether a task has egress in each family. */
   isUsed: Readonly<Record<Family, boolean>>
   tunnelPort: number
@@ -33,7 +33,9 @@ export function planEgress(state: EgressState, host: HostFacts, family: Family):
   if (network === null)
     return { ...loops, obsolete: { devices: family === 4 ? [GATEWAY_DEVICE] : [], tables: [table] } }
   const device = { name: GATEWAY_DEVICE, why: 'has the gateway address of the tasks' }
-  if (family === 6 && !isUsed[6]) return { devices: [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
+  const isIdle = network.isIdle === true
+  if (family === 6 && !isUsed[6])
+    return { devices: isIdle ? [] : [{ ...device, sysctls: IPV6_OFF }], obsolete: { tables: [table] } }
 
   const { address, mac, subnet } = family === 4 ? gatewayOf(network) : gateway6Of(network)
   const portRules = hasPorts ? containerPortRules(table, forwarded, { address, subnet }, localTest(host, 4)) : []
@@ -50,7 +52,8 @@ export function planEgress(state: EgressState, host: HostFacts, family: Family):
       role: 'filter',
       why: `masquerades ${subnet}, admits only replies to it, and isolates its tasks from each other`,
     }],
-    devices: [{
+    ...isIdle && { obsolete: { devices: [GATEWAY_DEVICE] } },
+    devices: isIdle ? [] : [{
       ...device,
       ...family === 4 ? { link: { up: true, mac, mtu }, isPlaceholder: true }
         : { sysctls: IPV6_ON },

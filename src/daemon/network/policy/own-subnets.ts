@@ -3,7 +3,7 @@ import { IpAddress, parseIpPrefix, type Prefix } from '../../../base/ip.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { gateway6Of } from '../networks/gateway-subnet.ts'
 
-export function ownSubnets({ networks, wayOut }: NodeState): string[] {
+export function ownSubnets({ networks, wayOut }: Pick<NodeState, 'networks' | 'wayOut'>): string[] {
   return [
     ...networks.list().flatMap(({ subnet, subnet6 }) => [subnet, subnet6 ?? []].flat()),
     ...wayOut === null ? [] : [wayOut.subnet, gateway6Of(wayOut).subnet],
@@ -26,7 +26,10 @@ export class OwnSubnets {
 
   contains(text: string): boolean {
     const address = IpAddress.tryParse(text)!
-    this.#subnets ??= ownSubnets(this.#state).map(subnet => parseIpPrefix(subnet))
+    const { networks, wayOut } = this.#state
+    this.#subnets ??= ownSubnets({ networks, wayOut: wayOut?.isIdle ? null : wayOut }).map(subnet =>
+      parseIpPrefix(subnet)
+    )
     return this.#subnets.some(subnet => subnet.contains(address))
   }
 }
