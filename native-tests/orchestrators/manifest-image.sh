@@ -19,3 +19,9 @@ mapfile -t tools < <(type -P sh readlink rm test ip nft setpriv nice chrt taskse
 cp -L "${tools[@]}" "$root/usr/bin"
 { ldd "${tools[@]}" "$node"; find "$program" -name '*.node' -exec ldd {} + || true; } |
   grep -oP '\s\K/\S+' | sort -u | while read -r library; do install -D "$library" "$root$library"; done
+
+# These plugins are static, but the loader runs them all the same.
+plugins=$root/usr/lib/tapmesh-cni
+mkdir "$plugins"
+cp "$(dirname "$0")"/../../node_modules/.orchestrators/lib/cni/{loopback,portmap} "$plugins"
+ldd "$(type -P sh)" | grep -oP '\s\K/\S+' | xargs cp -L -t "$plugins"

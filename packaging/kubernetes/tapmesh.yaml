@@ -61,7 +61,7 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch]
-  # To choose the managers.
+  # To choose the managers, and to check the subnet.
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list]
@@ -138,7 +138,7 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [tapmesh, _kubernetes]
           env:
-            # The subnets and encryption cannot change after installation. Dual-stack: 10.244.0.0/16,fd00:244::/64
+            # The cluster CIDR. It and encryption cannot change after installation. Dual-stack: 10.244.0.0/16,fd00:244::/64
             - name: TAPMESH_SUBNET
               value: 10.244.0.0/16
             - name: TAPMESH_ENCRYPTED
@@ -152,6 +152,9 @@ spec:
             # YAML, as in docs/reference/settings.md. For example: "{underlay: {device: eth1}, plane: {workers: 2}}"
             - name: TAPMESH_SETTINGS
               value: ""
+            # Messages then give advice for Kubernetes instead of systemd.
+            - name: TAPMESH_IN_DAEMONSET
+              value: "true"
             - name: NODE_NAME
               valueFrom:
                 fieldRef:

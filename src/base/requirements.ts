@@ -1,5 +1,6 @@
 // What tapmesh needs from a host, and what happens without it. Error messages, `doctor` and the reference page derive
 // from this table, and tests compare scripts/setup, the Debian package and the Vagrant provisioning with it.
+import { adaptAdvice } from './daemonset.ts'
 import { AbsentError } from './errors.ts'
 
 type Need = Readonly<{
@@ -103,7 +104,7 @@ export function absenceOfModule(id: ModuleId): Absence {
 }
 
 export function absenceText({ fix, text }: Absence): string {
-  return `${text}; run \`${fix}\``
+  return `${text}; run \`${adaptAdvice(fix)}\``
 }
 
 export function missingProgram(program: string): AbsentError {

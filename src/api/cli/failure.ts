@@ -1,6 +1,7 @@
 // How a command fails: one line on stderr that begins with "tapmesh: ", and an exit code: 2 when
 // the words were wrong, otherwise 1.
 import { CommanderError, type Command } from 'commander'
+import { adaptAdvice } from '../../base/daemonset.ts'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
 import { printable } from '../../base/text.ts'
 import { describeUnknownCommand } from './command-hints.ts'
@@ -41,7 +42,7 @@ export function reportFailure(error: unknown, command: Command): number {
 }
 
 export function complain(line: string): void {
-  const lines = `tapmesh: ${printable(line)}`.split('\n')
+  const lines = `tapmesh: ${printable(adaptAdvice(line))}`.split('\n')
   process.stderr.write(lines.map(one => `${wrapLine(one, columnsOf(process.stderr), '  ')}\n`).join(''))
 }
 

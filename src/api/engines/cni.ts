@@ -1,5 +1,6 @@
 // The CNI (Container Network Interface) plugin, for containerd, CRI-O, Nomad and podman 4. The command is in the
 // environment, and the network configuration on stdin.
+import { adaptAdvice } from '../../base/daemonset.ts'
 import { ApiError, ConflictError, messageOf, TapmeshError, UsageError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
 import { identityOf } from './cni-identity.ts'
@@ -41,7 +42,7 @@ export async function answerCni(client: Client, env: Environment, input: () => P
     const answer = await obey(client, command, env, { ...conf, cniVersion })
     return { exitCode: 0, answer: answer === null ? null : { cniVersion, ...answer } }
   } catch (error) {
-    const msg = messageOf(error)
+    const msg = adaptAdvice(messageOf(error))
     return { exitCode: 1, answer: { cniVersion, code: codeOf(error), msg, details: '' } }
   }
 }

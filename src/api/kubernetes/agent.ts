@@ -5,16 +5,19 @@ import { chmodSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Clock, sleep } from '../../base/clock.ts'
+import { adaptAdvice } from '../../base/daemonset.ts'
 import { ConflictError, messageOf } from '../../base/errors.ts'
 import { exec } from '../../base/exec.ts'
 import type { Log } from '../../base/log.ts'
 import { removeTree } from '../../kernel/process/remove-tree.ts'
 import { type Client, makeClient } from '../client.ts'
 import { connectKubernetes } from './api.ts'
+import { chooseGossipPort } from './gossip-port.ts'
 import { isTransient, KubernetesError } from './http-client.ts'
 import { Managers } from './managers.ts'
 import { Membership, POD_NETWORK } from './membership.ts'
-import type { AgentOptions } from './options.ts'
+import { type AgentOptions, withGossipPort } from './options.ts'
+import { installPlugins, removePlugins } from './plugins.ts'
 import { Probes } from './probes.ts'
 import { PolicyFeed } from './policy/feed.ts'
 import { makeGet } from './policy/requests.ts'
@@ -28,6 +31,7 @@ const STATE = '/var/lib/tapmesh'
 const CACHE = '/var/cache/tapmesh'
 const SOCKET = `${RUN}/tapmesh.sock`
 const CONFIG = `${RUN}/kubernetes.yaml`
+const PLUGINS = { source: '/usr/lib/tapmesh-cni', copies: `${STATE}/cni`, bin: '/opt/cni/bin' }
 
 const START_POLL_MS = 100
 const RETRY_MS_MIN = 250
@@ -49,7 +53,7 @@ export async function runAgent(options: AgentOptions, clock: Clock, log: Log, st
         + 'there, or use `tapmesh cni install` instead of the DaemonSet')
     }
     chmodSync(STATE, 0o700)
-    writeFileSync(CONFIG, options.configText)
+    await writeConfig(parts, signal)
     if (options.uninstall) return uninstall(parts, signal)
     // SIGUSR2 makes the other nodes wait for this one, and keeps the forwarding state for the next daemon.
     while (!signal.aborted) {
@@ -57,6 +61,22 @@ export async function runAgent(options: AgentOptions, clock: Clock, log: Log, st
     }
     if (!stop.aborted) log.info('daemon handed over to a newer pod')
   }).finally(() => ending.abort())
+}
+
+async function writeConfig({ clock, log, options }: Parts, signal: AbortSignal): Promise<void> {
+  // Uninstalling needs no API server.
+  const kubernetes = options.uninstall ? { read: async () => ({ record: null, version: '' }) }
+    : connectKubernetes(options.server, { clock, signal })
+  const backoff = new Backoff({ clock, signal })
+  while (!signal.aborted) {
+    try {
+      const port = await chooseGossipPort(STATE, options.gossipPort, kubernetes)
+      return writeFileSync(CONFIG, withGossipPort(options.configText, port))
+    } catch (error) {
+      if (!signal.aborted) log.warn({ reason: messageOf(error) }, 'node setup failed; will retry')
+      await backoff.wait(error)
+    }
+  }
 }
 
 /** Starts a daemon, runs `work` while it responds, and stops it. */
@@ -119,7 +139,7 @@ async function maintain({ client, clock, log, options, probes }: Parts, signal: 
         installedFor = undefined
         probes.setReady(false)
       }
-      if (messageOf(error) !== reported) log.warn({ reason: messageOf(error) }, 'node setup failed; will retry')
+      if (messageOf(error) !== reported) log.warn({ reason: setupFailure(error) }, 'node setup failed; will retry')
       reported = messageOf(error)
       if (isTransient(error)) {
         await backoff.wait(error)
@@ -129,6 +149,14 @@ async function maintain({ client, clock, log, options, probes }: Parts, signal: 
     await sleep(clock, retryMs, signal)
     retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)
   }
+}
+
+/** The pod subnet is the cluster CIDR, so the agent's user cannot simply choose another. */
+export function setupFailure(error: unknown): string {
+  return adaptAdvice(messageOf(error)).replace(
+    /(otherwise )?(?:remove that, or )?(?:choose another|recreate the network with another --subnet)$/,
+    (_, otherwise?: string) => `${otherwise ?? 'if a previous pod network left it, reboot this node; otherwise '}`
+      + 'renumber what overlaps, or install with another cluster CIDR and TAPMESH_SUBNET')
 }
 
 /** Its failures do not affect this node's pods, nor therefore its readiness. */
@@ -157,6 +185,7 @@ async function manage(parts: Parts, signal: AbortSignal): Promise<void> {
 
 async function install({ subnet }: AgentOptions, log: Log): Promise<void> {
   const copy = await copyProgram(fileURLToPath(new URL('../../../', import.meta.url)), `${STATE}/program`)
+  await installPlugins(PLUGINS)
   await tapmesh(log, 'cni', 'install', '--network', POD_NETWORK, '--subnet', subnet,
     '--plugin', `${copy}/bin/tapmesh-plugin`)
 }
@@ -166,6 +195,7 @@ async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
   const { client, log } = parts
   await withDaemon(parts, signal, 'SIGTERM', async () => {
     await tapmesh(log, 'cni', 'uninstall', '--force')
+    removePlugins(PLUGINS)
     if (await client.cluster() !== null) await client.leaveCluster(true)
   })
   if (signal.aborted) return

@@ -14,6 +14,7 @@ export function fakeKubernetes() {
     nodeNames: async () => [...nodes.keys()],
     nodes: async () => [...nodes.values()],
     hasNode: async name => nodes.has(name),
+    podCidrs: async () => [],
     clearNetworkUnavailable: async () => {},
   }
   /** Also changes a node. */

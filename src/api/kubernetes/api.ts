@@ -32,7 +32,7 @@ const nodeShape = z.object({
     deletionTimestamp: z.string().optional(),
     labels: z.record(z.string(), z.string()).default({}),
   }),
-  spec: z.object({ unschedulable: z.boolean().optional() }),
+  spec: z.object({ unschedulable: z.boolean().optional(), podCIDRs: z.array(z.string()).default([]) }),
   status: z.object({
     addresses: z.array(z.object({ address: z.string() })).default([]),
     conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
@@ -66,6 +66,8 @@ export type Kubernetes = Readonly<{
   nodeNames(): Promise<string[]>
   nodes(): Promise<KubernetesNode[]>
   hasNode(name: string): Promise<boolean>
+  /** The node's share of the cluster CIDR. Empty if the controller manager allocates none. */
+  podCidrs(name: string): Promise<string[]>
   /** Some cloud providers set this condition on new nodes, and no pods are scheduled there until it is cleared. */
   clearNetworkUnavailable(name: string): Promise<void>
 }>
@@ -98,6 +100,10 @@ export function connectKubernetes(server: ApiServer, parts: RetryParts): Kuberne
     },
     nodes: () => list(NODES, parseNodes),
     hasNode: async name => await unless(NOT_FOUND, call(`${NODES}/${name}`)) !== null,
+    async podCidrs(name) {
+      const node = await unless(NOT_FOUND, call(`${NODES}/${name}`))
+      return node === null ? [] : parse(nodeShape, node).spec.podCIDRs
+    },
     async clearNetworkUnavailable(name) {
       const type = 'NetworkUnavailable'
       const node = await unless(NOT_FOUND, call(`${NODES}/${name}`))

@@ -1,5 +1,7 @@
-// The agent's options, its probes, its copy of the program, and its turns with other pods.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+// The agent's options, its probes, its files on the host, and its turns with other pods.
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync,
+  writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { once } from 'node:events'
@@ -8,8 +10,13 @@ import test, { type ExecutionContext } from 'ava'
 import { systemClock } from '../../base/clock.ts'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
+import { checkSubnet, takenByAddress, takenByRoute } from '../../cluster/networks/subnets.ts'
 import { parseConfig } from '../../daemon/common/config.ts'
-import { readOptions } from './options.ts'
+import { setupFailure } from './agent.ts'
+import { fakeKubernetes } from './api.test-kit.ts'
+import { chooseGossipPort } from './gossip-port.ts'
+import { readOptions, withGossipPort } from './options.ts'
+import { installPlugins, removePlugins } from './plugins.ts'
 import { HEARTBEAT_MS, Probes } from './probes.ts'
 import { copyProgram } from './program.ts'
 import { takeTurns } from './turns.ts'
@@ -31,6 +38,60 @@ test('the daemon gets the name and IP of the node, unless the settings name a de
     { address: undefined, device: 'eth1' })
   const [one, other] = ['1', '2'].map(end => configOf({ NODE_NAME: 'n'.repeat(200) + end }).node.name)
   t.not(one, other)
+})
+
+test('the gateway subnet is routed only on demand, unless the settings say otherwise', t => {
+  for (const TAPMESH_SETTINGS of ['', 'egress: {mtu: 1400}', 'wayOut: {subnet: 172.29.0.0/16}'])
+    t.like(configOf({ TAPMESH_SETTINGS }).egress, { enabled: true, onDemand: true })
+  t.false(configOf({ TAPMESH_SETTINGS: 'wayOut: {enabled: false}' }).egress.enabled)
+  t.false(configOf({ TAPMESH_SETTINGS: 'egress: {onDemand: false}' }).egress.onDemand)
+})
+
+test('a new cluster gossips on port 7947, and an existing one keeps its port', async t => {
+  const { kubernetes, secret } = fakeKubernetes()
+  const unreachable = { read: () => Promise.reject(new Error('no API server')) }
+  const becomeMember = (state: string) => mkdirSync(join(state, 'identity'))
+  const [first, upgraded, added] = [temporary(t), temporary(t), temporary(t)]
+  t.is(await chooseGossipPort(first, undefined, kubernetes), 7947)
+  becomeMember(first)
+  t.is(await chooseGossipPort(first, undefined, unreachable), 7947)
+  t.is(await chooseGossipPort(first, 7946, unreachable), 7946)
+  t.is(await chooseGossipPort(first, undefined, unreachable), 7946, 'the last port stays')
+
+  becomeMember(upgraded)
+  t.is(await chooseGossipPort(upgraded, undefined, unreachable), 7946)
+  secret.record = { id: '', token: '', members: [{ name: 'a', address: '[fd00::1]:7946' }] }
+  t.is(await chooseGossipPort(added, undefined, kubernetes), 7946)
+
+  const options = readOptions({ ...ENV, TAPMESH_SETTINGS: 'mesh: {listenAddress: eth1}' })
+  t.is(options.gossipPort, undefined)
+  t.like(parseConfig(withGossipPort(options.configText, 7947), 'test').mesh, { listenAddress: 'eth1', port: 7947 })
+  t.is(readOptions({ ...ENV, TAPMESH_SETTINGS: 'mesh: {port: 7946}' }).gossipPort, 7946)
+})
+
+test('only the plugins that the host lacks are installed, updated and removed', async t => {
+  const paths = { source: temporary(t), copies: temporary(t), bin: temporary(t) }
+  const install = async (version: number) => {
+    writeFileSync(join(paths.source, 'ld-test.so'), `#!/bin/sh\necho ${version} "\${3##*/}"\n`, { mode: 0o755 })
+    await installPlugins(paths)
+    return execFileSync(join(paths.bin, 'portmap'), { encoding: 'utf8' })
+  }
+  symlinkSync('/only/on/the/host', join(paths.bin, 'loopback'))
+  t.deepEqual([await install(1), await install(2)], ['1 portmap\n', '2 portmap\n'])
+  removePlugins(paths)
+  t.deepEqual(readdirSync(paths.bin), ['loopback'])
+
+  writeFileSync(join(paths.bin, 'portmap'), '#!/bin/sh\necho own\n', { mode: 0o755 })
+  t.is(await install(3), 'own\n')
+  removePlugins(paths)
+  t.deepEqual(readdirSync(paths.bin).sort(), ['loopback', 'portmap'])
+})
+
+test('an overlap with the pod subnet names the leftover device, and no other', t => {
+  const advice = taken => setupFailure(t.throws(() => checkSubnet('10.244.0.0/16', [taken])))
+  t.regex(advice(takenByAddress('10.244.0.1/24', 'cni0')), /`ip link delete cni0` on this node, or reboot it; otherwise/)
+  t.regex(advice(takenByRoute('10.244.1.0/24', 'flannel.1')), /`ip link delete flannel\.1`/)
+  t.regex(advice(takenByAddress('10.244.0.5/24', 'eth0')), /of eth0; if a previous pod network left it, reboot .*CIDR/)
 })
 
 test('the subnets may be in either order', t => {

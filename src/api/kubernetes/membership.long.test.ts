@@ -9,7 +9,7 @@ import { fakeKubernetes } from './api.test-kit.ts'
 import { Managers } from './managers.ts'
 import { Membership } from './membership.ts'
 
-const OPTIONS = { subnet: '10.244.0.0/16', encrypted: false }
+const OPTIONS = { subnet: '10.244.0.0/16', encrypted: false, checksSubnet: true, kubernetesName: 'a' }
 
 function makeWorld(t: ExecutionContext) {
   const clock = new FakeClock()
@@ -57,6 +57,32 @@ test.serial('an interrupted start continues, and an emptied Secret and a rotated
   await t.throwsAsync(agent({ encrypted: true }).reconcile(), { message: /exists with .*TAPMESH_ENCRYPTED=false/ })
   await t.throwsAsync(agent({ subnet: '10.9.0.0/16' }).reconcile(), { message: /TAPMESH_SUBNET=10.244.0.0\/16/ })
   await t.throwsAsync(agent({ subnet6: 'fd00::/64' }).reconcile(), { message: /TAPMESH_SUBNET=10.244.0.0\/16 and/ })
+})
+
+test.serial('a subnet outside the cluster CIDR stops a new cluster, but not an existing one', async t => {
+  const { add, kubernetes, secret } = makeWorld(t)
+  const { agent, client } = await add('a')
+  const warnings: string[] = []
+  const parts = (...cidrs: string[]) => ({ kubernetes: { ...kubernetes, podCidrs: async () => cidrs },
+    log: { info() {}, warn: (text: string) => warnings.push(text) } })
+  await t.throwsAsync(agent({}, parts('fd00::/64', '10.42.0.0/24')).reconcile(),
+    { message: /^TAPMESH_SUBNET 10.244.0.0\/16 is not the cluster CIDR: node a has the pod CIDR 10.42.0.0\/24; set / })
+  t.is(await client.cluster(), null)
+  t.true(await agent({ checksSubnet: false }, parts('10.42.0.0/24')).reconcile())
+  t.true(await agent({}, parts('10.244.3.0/24', 'fd00::/64')).reconcile())
+  t.deepEqual(warnings, [])
+  const existing = agent({}, parts('10.42.0.0/24'))
+  for (secret.record of [secret.record, null]) t.true(await existing.reconcile())
+  t.is(warnings.length, 1)
+})
+
+test.serial('a node whose name is still in use is not told to delete the managers', async t => {
+  const { add } = makeWorld(t)
+  const [a, b] = [await add('a'), await add('b')]
+  await a.settle()
+  const joinCluster = () => Promise.reject(new Error('the name b is already in use by a live node'))
+  await t.throwsAsync(b.agent({}, { client: { ...b.client, joinCluster } }).reconcile(),
+    { message: 'cannot join the cluster yet: a: the name b is already in use by a live node' })
 })
 
 test.serial('a new cluster starts only after all former nodes are deleted or reinstalled', async t => {

@@ -4,6 +4,7 @@
 // compare-and-swap. A node that loses this race leaves its own cluster and joins the winner's. Every pass starts from
 // the Secret and the daemon's state, so it can be interrupted anywhere. Nodes join as workers; managers.ts promotes some.
 import { ConflictError, messageOf, NotFoundError } from '../../base/errors.ts'
+import { parsePrefix } from '../../base/ip.ts'
 import type { NetworkView } from '../client.ts'
 import { tasksOfContainers } from '../engines/containers.ts'
 import { ABSENT_MS, makeDelay, presentNames } from './absence.ts'
@@ -14,14 +15,17 @@ import type { AgentOptions } from './options.ts'
 
 export const POD_NETWORK = 'pods'
 const NAMES_SHOWN_MAX = 5
+/** Failures of a join whose cause is on this node. */
+const OWN_FAILURE = /already in use by|cannot listen for gossip/
 
-type Options = Pick<AgentOptions, 'nodeName' | 'subnet' | 'subnet6' | 'encrypted'>
+type Options = Pick<AgentOptions, 'kubernetesName' | 'nodeName' | 'subnet' | 'subnet6' | 'encrypted' | 'checksSubnet'>
 
 export class Membership {
   readonly #parts: Parts
   readonly #options: Options
   readonly #longAbsent: ReturnType<typeof makeDelay>
   #joinAttempts = 0
+  #isSubnetChecked = false
 
   constructor(parts: Parts, options: Options) {
     this.#parts = parts
@@ -48,6 +52,7 @@ export class Membership {
           + 'node, and they form a new cluster')
       }
     } else if (record === null) {
+      if (await this.#network() === undefined) await this.#refuseOtherSubnet()
       // Kubernetes may replace most nodes at once, and new ones must still be able to join.
       if (own === null) await client.initCluster({ name: 'kubernetes', onPartition: 'continue' })
       // The emptied Secret may have held it.
@@ -57,7 +62,33 @@ export class Membership {
       return false
     }
     this.#checkNetwork(await this.#network())
+    if (!this.#isSubnetChecked) await this.#warnOfOtherSubnet()
     return true
+  }
+
+  async #refuseOtherSubnet(): Promise<void> {
+    const mismatch = await this.#subnetMismatch()
+    if (mismatch === null) return
+    throw new ConflictError(`${mismatch}; set TAPMESH_SUBNET to the cluster CIDR and apply the manifest again, or set `
+      + 'TAPMESH_CHECK_SUBNET to "false" if kube-proxy has this subnet')
+  }
+
+  /** The subnet of an existing network cannot change, and its pods may work. */
+  async #warnOfOtherSubnet(): Promise<void> {
+    const mismatch = await this.#subnetMismatch()
+    this.#isSubnetChecked = true
+    if (mismatch === null) return
+    this.#parts.log.warn(`${mismatch}, so Services may hide the addresses of pods; set kube-proxy's cluster CIDR to `
+      + 'that subnet, and TAPMESH_CHECK_SUBNET to "false"')
+  }
+
+  /** IPv4 only: each node gets a /64 of the IPv6 cluster CIDR, and the whole pod network needs just one. */
+  async #subnetMismatch(): Promise<string | null> {
+    const { checksSubnet, kubernetesName, subnet } = this.#options
+    const cidrs = checksSubnet ? await this.#parts.kubernetes.podCidrs(kubernetesName) : []
+    const cidr = cidrs.find(one => !one.includes(':'))
+    return cidr === undefined || parsePrefix(cidr).overlaps(parsePrefix(subnet)) ? null
+      : `TAPMESH_SUBNET ${subnet} is not the cluster CIDR: node ${kubernetesName} has the pod CIDR ${cidr}`
   }
 
   async #publishFirst(version: string): Promise<boolean> {
@@ -113,6 +144,7 @@ export class Membership {
       await kubernetes.write({ ...record, members: others, nodes }, version)
       return false
     }
+    if (OWN_FAILURE.test(failure)) throw new ConflictError(`cannot join the cluster yet: ${failure}`)
     // An unreachable node may return with its pods, so only the deletion of all nodes ends a cluster.
     const present = await presentNames(kubernetes)
     const left = [...new Set([...others.map(({ name }) => name), ...nodes ?? []])].filter(name => present.has(name))

@@ -28,6 +28,9 @@ export type AgentOptions = Readonly<{
   /** False if the settings choose the daemon's address. */
   usesNodeIp: boolean
   uninstall: boolean
+  checksSubnet: boolean
+  /** From the settings. */
+  gossipPort: number | undefined
   /** The daemon's configuration file. */
   configText: string
 }>
@@ -45,8 +48,8 @@ export function readOptions(env: Environment): AgentOptions {
     if (env[name]) return env[name]
     throw new ConfigError(`${name} is not set; this command runs only in the tapmesh DaemonSet`)
   }
-  const flag = (name: string): boolean => {
-    const value = env[name] || 'false'
+  const flag = (name: string, fallback = false): boolean => {
+    const value = env[name] || String(fallback)
     if (value === 'true' || value === 'false') return value === 'true'
     throw new ConfigError(`${name}: must be "true" or "false", not "${value}"`)
   }
@@ -63,6 +66,7 @@ export function readOptions(env: Environment): AgentOptions {
       account: ACCOUNT },
     kubernetesName, nodeName, ...checkedSubnets(required('TAPMESH_SUBNET')),
     encrypted: flag('TAPMESH_ENCRYPTED'), uninstall: flag('TAPMESH_UNINSTALL'),
+    checksSubnet: flag('TAPMESH_CHECK_SUBNET', true),
     managersMax: integer('TAPMESH_MANAGERS', MANAGERS_MAX) ?? MANAGERS_MAX,
     ...daemonSettings(env['TAPMESH_SETTINGS'] ?? '', nodeName, required('NODE_IP'),
       integer('TAPMESH_METRICS_PORT', PORT_MAX)),
@@ -86,7 +90,7 @@ function checkedSubnets(text: string): Pick<AgentOptions, 'subnet' | 'subnet6'> 
 }
 
 function daemonSettings(text: string, name: string, address: string, metricsPort: number | undefined,
-): Pick<AgentOptions, 'configText' | 'usesNodeIp'> {
+): Pick<AgentOptions, 'configText' | 'gossipPort' | 'usesNodeIp'> {
   const { mesh, underlay } = parseConfig(text, 'TAPMESH_SETTINGS')
   const settings = (parseYaml(text) ?? {}) as Record<string, object | null>
   if (settings['node'] || settings['paths'] || underlay.address !== undefined) {
@@ -98,6 +102,12 @@ function daemonSettings(text: string, name: string, address: string, metricsPort
   const listen = metricsPort && `${isAddress(address) ? address : `[${address}]`}:${metricsPort}`
   const usesNodeIp = (underlay.device ?? mesh.listenAddress ?? mesh.advertiseAddress) === undefined
   const configText = JSON.stringify({ ...settings, node: { name }, metrics: { listen, ...settings['metrics'] },
+    egress: { onDemand: true, ...settings['egress'] },
     underlay: { ...settings['underlay'], ...underlay.device === undefined && { address } } })
-  return { configText, usesNodeIp }
+  return { configText, gossipPort: 'port' in (settings['mesh'] ?? {}) ? mesh.port : undefined, usesNodeIp }
+}
+
+export function withGossipPort(configText: string, port: number): string {
+  const settings = JSON.parse(configText) as { mesh?: object | null }
+  return JSON.stringify({ ...settings, mesh: { ...settings.mesh, port } })
 }

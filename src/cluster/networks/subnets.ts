@@ -97,7 +97,15 @@ export function checkSubnet(subnet: string, taken: readonly Taken[]): void {
   const obstacle = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(wanted))
   if (obstacle === undefined) return
   const { reason } = obstacle
-  throw new ConflictError(`subnet ${subnet} overlaps ${reason}; choose another`, { subnet, reason })
+  throw new ConflictError(`subnet ${subnet} overlaps ${reason}; ${leftoverAdvice(reason)}choose another`,
+    { subnet, reason })
+}
+
+/** For a device of flannel, Calico, Cilium, Weave or kube-router, ending in "otherwise ". Empty for any other obstacle. */
+export function leftoverAdvice(reason: string): string {
+  const [, device] = / (?:of|dev) (cni0|flannel\S*|vxlan\S*\.calico|cilium_host|weave|kube-bridge)$/.exec(reason) ?? []
+  return device === undefined ? ''
+    : `if a previous pod network left it, run \`ip link delete ${device}\` on this node, or reboot it; otherwise `
 }
 
 /** Swarm's own for the ingress network, or where that is taken another one. */

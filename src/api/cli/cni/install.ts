@@ -3,6 +3,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
+import { DAEMONSET_VARIABLE, isInDaemonSet } from '../../../base/daemonset.ts'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import type { Client, NetworkView } from '../../client.ts'
@@ -75,6 +76,7 @@ function pluginScript(plugin: string | undefined, socketPath: string): string {
   const path = plugin === undefined ? `${dirname(process.execPath)}:${SYSTEM_PATH}` : SYSTEM_PATH
   return ['#!/bin/sh', '# Written by `tapmesh cni install`.',
     `export PATH=${quote(path)} TAPMESH_SOCKET=${quote(resolve(socketPath))}`,
+    ...isInDaemonSet() ? [`export ${DAEMONSET_VARIABLE}=true`] : [],
     `exec ${quote(plugin ?? fileURLToPath(new URL('../../../../bin/tapmesh-plugin', import.meta.url)))}`, ''].join('\n')
 }
 
@@ -123,7 +125,7 @@ async function createNetwork(client: Client, name: string, subnet: string | unde
   } catch (error) {
     const concurrent = await findNetwork(client, name)
     if (concurrent !== undefined) return concurrent
-    const isOverlap = error instanceof ConflictError && error.message.endsWith('; choose another')
+    const isOverlap = error instanceof ConflictError && error.message.endsWith(' choose another')
     throw isOverlap ? new ConflictError(`${error.message} with --subnet`, error.facts) : error
   }
 }

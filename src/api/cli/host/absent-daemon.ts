@@ -1,6 +1,7 @@
 // The diagnosis and the report for a host whose daemon is not running, which is when users need them most.
 import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { adaptAdvice } from '../../../base/daemonset.ts'
 import { ApiError } from '../../../base/errors.ts'
 import { reportArchive } from '../../../base/report-archive.ts'
 import { absenceOfModule } from '../../../base/requirements.ts'
@@ -25,7 +26,7 @@ export function absenceDiagnosis(socketPath: string): Diagnosis {
   const text = `the daemon is not running: cannot connect to ${socketPath}`
   const noTun = absenceOfModule('tun')
   const problem = existsSync(TUN_DEVICE) ? { text, mend } : { text: `${text}; ${noTun.text}`, mend: noTun.fix }
-  const findings = [{ check: id, node: hostname(), ...problem, severity }]
+  const findings = [{ check: id, node: hostname(), ...problem, mend: adaptAdvice(problem.mend), severity }]
   return { nodes: [], notes: ['all other checks require a running daemon'],
     checks: [{ name: id, about: title, notTested: [], findings }] }
 }

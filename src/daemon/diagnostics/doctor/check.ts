@@ -1,5 +1,6 @@
 // The interface of a doctor check: it inspects one aspect of this node, changes nothing, and describes each problem in
 // plain words, with the command or setting that fixes it.
+import { adaptAdvice } from '../../../base/daemonset.ts'
 import type { FloatingAddresses } from '../../network/floating/addresses.ts'
 import type { HostReconciler } from '../../network/host/reconciler.ts'
 import type { Ingress } from '../../network/ingress/ingress.ts'
@@ -85,5 +86,5 @@ export function described(id: CheckId): Omit<Check, 'run'> {
 /** Findings of one check on this node. */
 export function findingsOf(check: CheckId, { config }: Pick<DoctorParts, 'config'>,
   found: readonly Problem[]): Finding[] {
-  return found.map(one => withSeverity({ check, node: config.node.name, ...one }))
+  return found.map(one => withSeverity({ check, node: config.node.name, ...one, mend: adaptAdvice(one.mend) }))
 }

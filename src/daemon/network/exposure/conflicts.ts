@@ -1,7 +1,7 @@
 // Reasons why a network cannot be exposed on this host.
 import { ConflictError, LimitError } from '../../../base/errors.ts'
 import { parseIpPrefix } from '../../../base/ip.ts'
-import { obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { leftoverAdvice, obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import { hostPrefix } from '../endpoints/destinations.ts'
@@ -41,7 +41,7 @@ export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost:
     const reason = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(parseIpPrefix(subnet)))?.reason
     if (reason === undefined) continue
     throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
-      + 'remove that, or recreate the network with another --subnet', { network: name, reason })
+      + `${leftoverAdvice(reason) || 'remove that, or '}recreate the network with another --subnet`, { network: name, reason })
   }
 }
 

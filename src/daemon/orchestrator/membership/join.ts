@@ -1,4 +1,5 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
+import { adaptAdvice } from '../../../base/daemonset.ts'
 import { UsageError } from '../../../base/errors.ts'
 import { familyOf, isIp, parseHostPort } from '../../../base/ip.ts'
 import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
@@ -80,7 +81,7 @@ async function joinOne(host: ClusterHost, spec: TokenSpec, own: OwnAddresses, ta
     port: mesh.port, waitMs: NAME_WAIT_MS,
     reach: { ...reachAt(local, reachHint(host, own, await host.addresses())), data: own.data },
     ipv6: address6 === undefined ? undefined : { address: address6, reach: () => reachAt(address6, hint6) },
-    onWait: text => log.warn({ reason: text }, 'waiting to join'),
+    onWait: text => log.warn({ reason: adaptAdvice(text) }, 'waiting to join'),
   })
 }
 
