@@ -14,10 +14,13 @@ export const FOURTH_RELEASE = '9bc6fe53'
 export const LEVEL_4_RELEASE = 'cd140290'
 export const RELEASE_0_3_0 = '02b0def3'
 export const LEVEL_7_RELEASE = 'f05bce78'
+/** The last one whose Kubernetes clusters gossip on port 7946. */
+export const PORT_7946_RELEASE = '70b984c0'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
 export const PREVIOUS_RELEASE = 'c429ee40'
 export type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof FOURTH_RELEASE
-  | typeof LEVEL_4_RELEASE | typeof RELEASE_0_3_0 | typeof LEVEL_7_RELEASE | typeof PREVIOUS_RELEASE
+  | typeof LEVEL_4_RELEASE | typeof RELEASE_0_3_0 | typeof LEVEL_7_RELEASE | typeof PORT_7946_RELEASE
+  | typeof PREVIOUS_RELEASE
 
 export const hasTimers = (commit: Release): boolean => commit !== RELEASE && commit !== SECOND_RELEASE
 

@@ -1,16 +1,15 @@
 // A real four-node Kubernetes is upgraded from release 77db80c0, then loses its API server and its managers.
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { untilWhole } from '../harness/cluster.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { THIRD_RELEASE, useReleaseSource } from '../harness/release.ts'
 import { isReady, type Pod, PODS } from './kubernetes-api.ts'
-import { HOME } from './kubernetes-config.ts'
 import { PAGE, server } from './kubernetes-pods.ts'
 import { addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
-import { agentLog, agentOn, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, otherContainers, untilAgents,
-  untilManagers, withTestTimers } from './manifest.ts'
+import { agentLog, agentOn, applyManifest, buildImage, IMAGE, loadImage, MANIFEST, NEW_IMAGE, otherContainers,
+  untilAgents, untilManagers } from './manifest.ts'
 
 const POLICIES = '/apis/networking.k8s.io/v1/namespaces/default/networkpolicies'
 
@@ -21,13 +20,9 @@ const addresses = new Map<string, string>()
 let managers: string[]
 let worker: string
 
-async function apply(manifest: string, image: string): Promise<void> {
-  // Workers depend on the managers for the network's key.
-  const encrypted = manifest.replace(/(TAPMESH_ENCRYPTED\n +value: )"false"/, '$1"true"')
-  writeFileSync(lab.path('node1', `${HOME}/tapmesh.yaml`),
-    withTestTimers(encrypted).replace('localhost/tapmesh', image))
-  await cluster.kubectl('apply', '-f', `${HOME}/tapmesh.yaml`)
-}
+/** Workers depend on the managers for the network's key. */
+const apply = (manifest: string, image: string) =>
+  applyManifest(cluster, manifest.replace(/(TAPMESH_ENCRYPTED\n +value: )"false"/, '$1"true"'), image)
 
 async function startPod(name: string, node: string): Promise<void> {
   await cluster.api.create(server(name, node))

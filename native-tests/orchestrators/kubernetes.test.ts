@@ -11,7 +11,7 @@ import { CLUSTER_IPS, CLUSTER_IPS6, HOST_PORT, NODE_PORT, NODE_PORT6, PAGE, pod,
 import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
 import {
   buildImage, checkAdmission, checkInstallation, checkPodReplacement, checkRollingUpdate, checkUninstallation,
-  installManifest, withDaemonDown,
+  IMAGE, installManifest, loadImage, withDaemonDown,
 } from './manifest.ts'
 
 const SECONDS = String(DEADLINE_MS / 1000)
@@ -59,7 +59,8 @@ cluster.setUp('the manifest installs the network on both nodes, which makes them
   await cluster.api.call('PATCH', '/api/v1/nodes/node2/status',
     { status: { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] } })
   const exporter = lab.start('node2', 'busybox', 'httpd', '-f', '-p', '9464', '-h', '/opt/cni')
-  await installManifest(t, cluster, image)
+  await loadImage(cluster, image, IMAGE)
+  await installManifest(t, cluster)
   t.equal((await lab.client('node2').status()).metrics?.fault, 'address already in use', 'a taken port stops nothing')
   await exporter.stop()
   t.equal((await lab.client('node2').status()).plane.scheduling?.policy === 'realtime',

@@ -8,11 +8,14 @@ import { EXAMPLE_DIRECTORY } from '../harness/examples.ts'
 import { ROOT } from '../harness/lab.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
 import { isReady, type Pod, type Status } from './kubernetes-api.ts'
+import { HOME } from './kubernetes-config.ts'
 import type { Kubernetes } from './kubernetes.ts'
 
 export const MANIFEST = 'packaging/kubernetes/tapmesh.yaml'
 /** As the guide installs and upgrades them. The nodes have both, so they pull nothing. */
 export const [IMAGE, NEW_IMAGE] = ['registry.example.com/tapmesh:VERSION', 'registry.example.com/tapmesh:NEW']
+/** Where applyManifest() writes its file. */
+export const APPLIED = `${HOME}/tapmesh.yaml`
 const AGENTS = '/api/v1/namespaces/tapmesh/pods'
 const SETTINGS = '{timers: {failureDetectionMultiplier: 20, restartSeconds: 600}}'
 
@@ -38,15 +41,19 @@ export async function loadImage(k8s: Kubernetes, image: string, name: string): P
 export const withTestTimers = (manifest: string): string =>
   manifest.replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`)
 
-/** Returns when all nodes are ready. @param image from buildImage() */
-export async function installManifest(t: Test, k8s: Kubernetes, image: string): Promise<void> {
+export async function applyManifest(k8s: Kubernetes, manifest: string, image: string): Promise<void> {
+  writeFileSync(k8s.lab.path('node1', APPLIED), withTestTimers(manifest).replace('localhost/tapmesh', image))
+  await k8s.kubectl('apply', '-f', APPLIED)
+}
+
+/** Returns when all nodes are ready. They must have IMAGE. */
+export async function installManifest(t: Test, k8s: Kubernetes): Promise<void> {
   const { lab } = k8s
-  await loadImage(k8s, image, IMAGE)
   for (const node of lab.nodes) await k8s.tagImage(node, IMAGE, NEW_IMAGE)
   const copy = lab.path('node1', `${EXAMPLE_DIRECTORY}/${MANIFEST}`)
   cpSync(dirname(join(ROOT, MANIFEST)), dirname(copy), { recursive: true })
   writeFileSync(copy, withTestTimers(readFileSync(copy, 'utf8')))
-  await k8s.followGuide(t, { until: 'Check the result' })
+  await k8s.followGuide(t, { from: 'Install', until: 'Check the result' })
   await untilAgents(k8s, () => true)
   await k8s.until('all nodes are ready', async () =>
     (await k8s.api.list<{ status: Status }>('/api/v1/nodes')).every(isReady))
@@ -167,6 +174,12 @@ export async function agentOn(k8s: Kubernetes, node: string): Promise<Agent> {
 
 export async function agentLog(k8s: Kubernetes, node: string): Promise<string> {
   return k8s.lab.sh(node, `cat /var/log/pods/tapmesh_${(await agentOn(k8s, node)).metadata.name}_*/tapmesh/*.log`)
+}
+
+/** Also matches the logs of earlier pods. */
+export async function untilLogged(k8s: Kubernetes, node: string, pattern: RegExp): Promise<void> {
+  await k8s.until(`a tapmesh pod of ${node} logs ${pattern}`,
+    async () => pattern.test((await k8s.lab.run(node, 'sh', '-c', 'cat /var/log/pods/tapmesh_*/tapmesh/*.log')).stdout))
 }
 
 export async function otherContainers(k8s: Kubernetes): Promise<unknown[]> {

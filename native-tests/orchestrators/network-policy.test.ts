@@ -6,7 +6,7 @@ import { runPage, withEnvironment } from '../harness/pages.ts'
 import { FLAGS, HOME, KUBECONFIG } from './kubernetes-config.ts'
 import { pod } from './kubernetes-pods.ts'
 import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
-import { buildImage, installManifest } from './manifest.ts'
+import { buildImage, IMAGE, installManifest, loadImage } from './manifest.ts'
 import { type Allows, app, block, casesFor, egress, ingress, isRed, PLANS, PORTS } from './network-policy-cases.ts'
 import { type Probe, Prober, type ServingPod } from './prober.ts'
 import { BIN } from './programs.ts'
@@ -81,7 +81,8 @@ function outside(...allowed: string[]): Probe[] {
 cluster.test('the cluster and its pods start', async t => {
   try {
     const [image] = await Promise.all([buildImage(), cluster.up()])
-    await installManifest(t, cluster, image)
+    await loadImage(cluster, image, IMAGE)
+    await installManifest(t, cluster)
     await untilWhole(lab)
     prober = new Prober(cluster)
     for (const one of await Promise.all(PLANS.map(plan => prober.startPod(plan, PORTS)))) pods[one.key] = one
