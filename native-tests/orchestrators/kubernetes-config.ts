@@ -14,7 +14,7 @@ export const IMAGE = 'localhost/box:1'
 export type ProxyMode = 'iptables' | 'nftables'
 
 const SERVER = `https://${API_ADDRESS}:${API_PORT}`
-const ETCD = 'http://127.0.0.1:2379'
+export const ETCD = 'http://127.0.0.1:2379'
 const CERTIFICATE = `${HOME}/api.crt`
 const KEY = `${HOME}/api.key`
 
@@ -36,7 +36,7 @@ restrict_oom_score_adj = true
 bin_dir = "/opt/cni/bin"
 `
 
-const KUBELET = {
+export const KUBELET = {
   apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration',
   containerRuntimeEndpoint: 'unix:///run/containerd/containerd.sock', volumePluginDir: `${HOME}/volume-plugins`,
   tlsCertFile: CERTIFICATE, tlsPrivateKeyFile: KEY, clusterDNS: [CLUSTER_DNS], clusterDomain: 'cluster.local',

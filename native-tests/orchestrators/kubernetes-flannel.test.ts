@@ -8,7 +8,7 @@ import { ROOT, useLab } from '../harness/lab.ts'
 import { partOf } from '../harness/pages.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { isReady, type Pod, PODS } from './kubernetes-api.ts'
-import { HOST_PORT, PAGE, server } from './kubernetes-pods.ts'
+import { HOST_PORT, NODE_PORT, PAGE, server } from './kubernetes-pods.ts'
 import { addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
 import { APPLIED, applyManifest, buildImage, checkUninstallation, IMAGE, installManifest, loadImage, MANIFEST,
   untilLogged, withDaemonDown } from './manifest.ts'
@@ -29,10 +29,10 @@ s = socket.socket(type=socket.SOCK_DGRAM)
 s.bind(('', 4789))
 while True: s.sendto(*s.recvfrom(100))`
 const ASK = `
-import socket
+import socket, sys
 s = socket.socket(type=socket.SOCK_DGRAM)
 s.settimeout(1)
-s.connect(('${SERVICE}', 4789))
+s.connect((sys.argv[1], int(sys.argv[2])))
 s.send(b'x')
 s.recv(9)`
 
@@ -132,17 +132,23 @@ cluster.test('pods reach each other and the server, and the listeners keep their
   }
 })
 
-cluster.test('a Service on the tunnel port works between pods', async t => {
+cluster.test('a Service on the tunnel port works for pods, and through its node port', async t => {
   const [from, to] = await Promise.all(
     lab.nodes.map(
-      async node => ['nsenter', `--net=/run/netns/${(await lab.client(node).tasks())[0]!.netns}`, 'python3', '-c']
+      async node => ['nsenter', `--net=/run/netns/${(await lab.client(node).tasks())[0]!.netns}`, 'python3', '-c'],
     ),
   )
   await cluster.api.create({ apiVersion: 'v1', kind: 'Service', metadata: { name: 'vxlan', namespace: 'default' },
-    spec: { clusterIP: SERVICE, ports: [{ port: 4789, protocol: 'UDP' }], selector: { echo: 'yes' } } })
+    spec: { type: 'NodePort', clusterIP: SERVICE, ports: [{ port: 4789, protocol: 'UDP', nodePort: NODE_PORT }],
+      selector: { echo: 'yes' } } })
   await cluster.kubectl('label', 'pod', pods[1]!.metadata.name, 'echo=yes')
   const echo = lab.start('node2', ...to!, ECHO)
-  await cluster.until('the Service responds', async () => (await lab.run('node1', ...from!, ASK)).code === 0)
+  await cluster.until('the Service responds',
+    async () => (await lab.run('node1', ...from!, ASK, SERVICE, '4789')).code === 0)
+  for (const node of lab.nodes) {
+    await cluster.until(`the node port of ${node} responds`,
+      async () => (await lab.run('client', 'python3', '-c', ASK, addressOf(node), String(NODE_PORT))).code === 0)
+  }
   await echo.stop()
   t.pass()
 })

@@ -24,7 +24,7 @@ export const KUBERNETES_NEEDS: Needs = {
   ...NEEDS, tools: [...NEEDS.tools!, 'openssl'], files: [join(CONTAINERD_BIN, 'containerd')],
 }
 /** Rarer garbage collection and fewer idle threads save CPU. */
-const ENVIRONMENT = ['env', `TMPDIR=${HOME}`, `HOME=${HOME}`, 'GOGC=400', 'GOMAXPROCS=1',
+export const ENVIRONMENT = ['env', `TMPDIR=${HOME}`, `HOME=${HOME}`, 'GOGC=400', 'GOMAXPROCS=1',
   `PATH=${BIN}:${CONTAINERD_BIN}:${CONTAINERD_BIN}/../sbin:/usr/sbin:/usr/bin:/sbin:/bin`]
 /** The test process is outside the lab's network, but can open its Unix sockets. */
 const RELAY = `net.createServer(near => stream.pipeline(near, net.connect({ host: '${API_ADDRESS}', port: ${API_PORT},
@@ -73,13 +73,8 @@ export class Kubernetes {
   async up(): Promise<void> {
     const { lab } = this
     const token = randomBytes(16).toString('hex')
-    await this.#writeFiles(token)
-    this.api = new KubernetesApi(lab.path('node1', `${HOME}/api.sock`),
-      readFileSync(lab.path('node1', `${HOME}/api.crt`)), token)
-    this.#start('node1', 'relay', process.execPath, '-e', RELAY)
-    this.startComponent('etcd')
-    // The API server gives up on etcd after 20 s.
-    await this.#untilLogged('node1', 'etcd', 'serving insecure client requests')
+    await this.prepare(token)
+    this.connect(`${HOME}/api.crt`, token)
     this.startComponent('kube-apiserver')
     await this.until('the API server is ready', async () => (await this.api.send('GET', '/readyz')).status === 200)
     this.startComponent('kube-controller-manager')
@@ -90,6 +85,34 @@ export class Kubernetes {
       await this.#untilExists(`/api/v1/namespaces/${namespace}/serviceaccounts/default`)
       await this.#untilExists(`/api/v1/namespaces/${namespace}/configmaps/kube-root-ca.crt`)
     }
+  }
+
+  /** Writes the files of all nodes, and starts etcd. */
+  async prepare(token: string): Promise<void> {
+    await this.#writeFiles(token)
+    this.#start('node1', 'relay', process.execPath, '-e', RELAY)
+    this.startComponent('etcd')
+    // The API server gives up on etcd after 20 s.
+    await this.#untilLogged('node1', 'etcd', 'serving insecure client requests')
+  }
+
+  /** Sets `api`. @param certificate on node1 */
+  connect(certificate: string, token: string): void {
+    this.api = new KubernetesApi(this.lab.path('node1', `${HOME}/api.sock`),
+      readFileSync(this.lab.path('node1', certificate)), token)
+  }
+
+  /** Starts containerd and then `kubelet`, which is a command. */
+  startRuntime(node: string, ...kubelet: string[]): void {
+    this.#start(node, 'kubelet', ...inOwnCgroups('k8s', join(import.meta.dirname, 'kubernetes-node.sh'), ...kubelet))
+  }
+
+  /** Imports IMAGE, also under the name that the guide uses. */
+  async importBox(node: string): Promise<void> {
+    await makeRootfs(this.lab, node, `${HOME}/box`)
+    await this.#untilLogged(node, 'containerd', 'containerd successfully booted')
+    await this.importImage(node, IMAGE, `${HOME}/box`, { Env: ['PATH=/bin'], Cmd: ['sleep', '2147483647'] })
+    await this.tagImage(node, IMAGE, GUIDE_IMAGE)
   }
 
   /** Like `until`, but allows for Kubernetes' own back-off, and fails at once if a component has exited. */
@@ -199,12 +222,9 @@ export class Kubernetes {
   }
 
   async #join(node: string): Promise<void> {
-    this.#start(node, 'kubelet', ...inOwnCgroups('k8s', join(import.meta.dirname, 'kubernetes-node.sh'),
-      'kubelet', ...kubeletFlags([addressOf(node), address6Of(node)])))
-    await makeRootfs(this.lab, node, `${HOME}/box`)
+    this.startRuntime(node, 'kubelet', ...kubeletFlags([addressOf(node), address6Of(node)]))
     await this.#untilExists(`/api/v1/nodes/${node}`)
-    await this.importImage(node, IMAGE, `${HOME}/box`, { Env: ['PATH=/bin'], Cmd: ['sleep', '2147483647'] })
-    await this.tagImage(node, IMAGE, GUIDE_IMAGE)
+    await this.importBox(node)
   }
 
   #start(node: string, name: string, ...command: string[]): void {

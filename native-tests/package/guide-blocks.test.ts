@@ -63,6 +63,11 @@ t.test('the image is built and pushed, and its program runs', { skip }, async t 
   await run(blockOf('kubernetes', 'Build the image', 'sh').replaceAll('registry.example.com', address))
   t.same(await (await fetch(`http://${address}/v2/tapmesh/tags/list`)).json(), { name: 'tapmesh', tags: ['VERSION'] })
   t.match(await run(`chroot "$(podman image mount ${address}/tapmesh:VERSION)" tapmesh --version`), /^tapmesh \d/)
+  for (const plugin of ['loopback', 'portmap']) {
+    // With no other files, as on a host whose C library is too old.
+    t.match(await run(`cd "$(podman image mount ${address}/tapmesh:VERSION)/usr/lib/tapmesh-cni"
+      CNI_COMMAND=VERSION chroot . /ld-linux-x86-64.so.2 --library-path / /${plugin} </dev/null`), '"1.0.0"', plugin)
+  }
 })
 
 t.test('the drop-in relaxes the unit', { skip }, async t => {
