@@ -103,7 +103,7 @@ cluster.setUp('an installation with another subnet, or beside the bridge, says w
   for (const node of lab.nodes) await untilLogged(cluster, node, /10\.42\.0\.0\/16 is not the cluster CIDR/)
   await applyManifest(cluster, manifest, IMAGE)
   for (const node of lab.nodes) {
-    await untilLogged(cluster, node, /run `ip link delete (?:cni0|flannel\.1)` on this node/)
+    await untilLogged(cluster, node, /run `ip link delete dev (?:cni0|flannel\.1)` on this node/)
     await untilReached(lab, node, SERVER)
   }
   await cluster.kubectl('delete', '-f', APPLIED)

@@ -2,8 +2,8 @@
 // cluster keeps its port, which its firewalls allow.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { replaceFile } from '../../base/atomic-files.ts'
 import { parseHostPort } from '../../base/ip.ts'
+import { installFile } from '../cli/cni/files.ts'
 import type { Kubernetes } from './api.ts'
 
 const NEW_CLUSTER_PORT = 7947
@@ -22,7 +22,7 @@ export async function chooseGossipPort(state: string, configured: number | undef
   const saved = existsSync(path) ? Number(readFileSync(path, 'utf8')) || undefined : undefined
   const isMember = existsSync(join(state, 'identity'))
   const port = configured ?? (isMember ? saved ?? FORMER_PORT : await publishedPort(kubernetes))
-  if (port !== (saved ?? FORMER_PORT)) replaceFile(state, { name: FILE, text: `${port}\n`, mode: 0o644 })
+  if (port !== (saved ?? FORMER_PORT)) installFile(path, `${port}\n`, 0o644)
   return port
 }
 

@@ -40,7 +40,7 @@ test('the daemon gets the name and IP of the node, unless the settings name a de
   t.not(one, other)
 })
 
-test('the gateway subnet is routed only on demand, unless the settings say otherwise', t => {
+test('the gateway subnet is routed only on demand, unless the settings override that', t => {
   for (const TAPMESH_SETTINGS of ['', 'egress: {mtu: 1400}', 'wayOut: {subnet: 172.29.0.0/16}'])
     t.like(configOf({ TAPMESH_SETTINGS }).egress, { enabled: true, onDemand: true })
   t.false(configOf({ TAPMESH_SETTINGS: 'wayOut: {enabled: false}' }).egress.enabled)
@@ -89,8 +89,8 @@ test('only the plugins that the host lacks are installed, updated and removed', 
 
 test('an overlap with the pod subnet names the leftover device, and no other', t => {
   const advice = taken => setupFailure(t.throws(() => checkSubnet('10.244.0.0/16', [taken])))
-  t.regex(advice(takenByAddress('10.244.0.1/24', 'cni0')), /`ip link delete cni0` on this node, or reboot it; otherwise/)
-  t.regex(advice(takenByRoute('10.244.1.0/24', 'flannel.1')), /`ip link delete flannel\.1`/)
+  t.regex(advice(takenByAddress('10.244.0.1/24', 'cni0')), /`ip link delete dev cni0` on this node, or reboot it; otherwise/)
+  t.regex(advice(takenByRoute('10.244.1.0/24', 'flannel.1')), /`ip link delete dev flannel\.1`/)
   t.regex(advice(takenByAddress('10.244.0.5/24', 'eth0')), /of eth0; if a previous pod network left it, reboot .*CIDR/)
 })
 

@@ -76,7 +76,7 @@ test.serial('a subnet outside the cluster CIDR stops a new cluster, but not an e
   t.is(warnings.length, 1)
 })
 
-test.serial('a node whose name is still in use is not told to delete the managers', async t => {
+test.serial('a node whose name is still in use gets no advice to delete the managers', async t => {
   const { add } = makeWorld(t)
   const [a, b] = [await add('a'), await add('b')]
   await a.settle()

@@ -105,7 +105,7 @@ export function checkSubnet(subnet: string, taken: readonly Taken[]): void {
 export function leftoverAdvice(reason: string): string {
   const [, device] = / (?:of|dev) (cni0|flannel\S*|vxlan\S*\.calico|cilium_host|weave|kube-bridge)$/.exec(reason) ?? []
   return device === undefined ? ''
-    : `if a previous pod network left it, run \`ip link delete ${device}\` on this node, or reboot it; otherwise `
+    : `if a previous pod network left it, run \`ip link delete dev ${device}\` on this node, or reboot it; otherwise `
 }
 
 /** Swarm's own for the ingress network, or where that is taken another one. */
