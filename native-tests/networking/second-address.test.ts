@@ -106,7 +106,8 @@ lab.test('the host accepts a foreign source from an exposed bridge network only 
   await lab.tapmesh('node1', 'network', 'expose', 'vpn_right')
   const { address, address6, interface: device } = (await lab.client('node1').network('vpn_right')).exposure!
   // The host has a route of its own to the client's first addresses.
-  await compose('exec', '-T', 'client', '/usr/bin/bash', '-ec', `ip address add 172.20.1.77/24 dev eth0
+  await lab.sh(`node1/${(await lab.task('node1', 'vpn-client-1')).id.slice(0, 12)}`,
+    `ip address add 172.20.1.77/24 dev eth0
     ip address add fd00:20:1::77/64 dev eth0 nodad
     ip route add ${address} via 172.20.1.9 src 172.20.1.77; ip route add ${address6} via fd00:20:1::9 src fd00:20:1::77`)
   await lab.out('node1', 'nft', `table inet seen { chain input { type filter hook input priority 10;
