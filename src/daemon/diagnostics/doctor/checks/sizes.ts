@@ -40,8 +40,8 @@ async function faultOf({ cluster, config, plane, state, status }: DoctorParts, n
 ): Promise<Problem | null> {
   const overhead = tunnelOverheadOctets(false, family === 6)
   const headerBytes = HEADER_BYTES[family]
-  // A local network does not leave room for IPv6 because of a cluster node.
-  const mtus = status.networks.filter(({ scope }) => family === 4 || scope === 'swarm')
+  // A bridge network leaves no room for a tunnel, and another local one none for IPv6 because of a cluster node.
+  const mtus = status.networks.filter(({ driver, scope }) => driver !== 'bridge' && (family === 4 || scope === 'swarm'))
     .map(network => network.mtu + (network.encrypted === true ? SEALED_OVERHEAD_OCTETS : 0))
   const mtu = Math.max(...mtus, 0) || plane.underlay.mtu - overhead
   const sizeOctets = mtu + overhead - headerBytes
