@@ -60,7 +60,7 @@ lab.test("a bridge container's only interface has its address, its default route
   await sh(`docker network create --subnet 172.30.0.0/24 app
     docker network create --subnet 172.30.1.0/24 --ipv6 --subnet fd30:1::/64 dual
     docker network create --subnet 172.30.2.0/24 other
-    docker network create -d overlay --attachable --ipv6 wire`)
+    docker network create -d overlay --attachable --ipv6 --subnet 10.30.0.0/24 wire`)
   await serve('a', '--network app --ip 172.30.0.10 -p 8080:80 -p 8080:80/udp -p 6900:69/udp')
   await serve('b', '--network app --ip 172.30.0.11')
   await serve('c', '--network other --ip 172.30.2.10')
@@ -82,6 +82,14 @@ lab.test("a bridge container's only interface has its address, its default route
   t.same(await Promise.all([c, 'client'].map(where => ask(where, 'tcp', '172.30.0.10'))), ['', ''], 'it is isolated')
   t.equal(await sh('docker inspect -f "{{.NetworkSettings.Networks.app.Gateway}}" a'), '172.30.0.1')
   t.match(await sh('tapmesh trace --what-if "tcp client > node1:8080"'), 'to port 80 of container a')
+})
+
+lab.test('the host has the gateway address of a network without containers', async t => {
+  await sh('docker network create --subnet 172.30.3.0/24 idle')
+  t.match(await sh('ip address'), '172.30.3.1/32')
+  await serve('bound', '--network idle --ip 172.30.3.10 -p 172.30.3.1:8083:80')
+  await untilReply('172.30.3.10 172.30.3.1', 'node1', 'tcp', '172.30.3.1', 8083)
+  await sh('docker rm -f bound; docker network rm idle')
 })
 
 lab.test('egress and ports work without the daemon, and a broken interface is repaired', async t => {

@@ -69,7 +69,7 @@ export class Egress implements HostFeature {
   #isUsed = { 4: false, 6: false }
   /** Likewise. */
   #senders6: readonly Sender[] = []
-  /** Likewise: the bridge networks through which tasks have egress. */
+  /** Likewise: the bridge networks through which tasks have egress, or would get it. */
   #bridges: readonly NetworkRecord[] = []
   #hasIpv6 = true
   #hostAddresses: HostFacts['addresses'] = []
@@ -80,8 +80,9 @@ export class Egress implements HostFeature {
     this.#flows = new StaleFlows({ ...parts, hostAddresses: () => this.#hostAddresses })
     this.#faults = { 4: new WayOutFaults(parts.log), 6: new WayOutFaults(parts.log, 'IPv6 egress') }
     parts.state.networks.watch((_, after, before) => {
-      const isRemoved = after === undefined && this.#bridges.some(({ id }) => id === before?.id)
-      if (isRemoved || (after ?? before)?.name === DOCKER_GATEWAY) parts.reconciler.request()
+      const { bridge, name } = (after ?? before)!
+      const isAddedOrRemoved = after === undefined || before === undefined
+      if ((bridge !== undefined && isAddedOrRemoved) || name === DOCKER_GATEWAY) parts.reconciler.request()
     })
     parts.state.tasks.watch((_, after, before) => {
       if (before === undefined || (after?.boundPorts ?? before.boundPorts) === undefined) return
@@ -117,11 +118,13 @@ export class Egress implements HostFeature {
     const hasDualStack = dualStack.length > 0
     // Only the rules for a kernel without that module depend on each task.
     this.#senders6 = host.missingModules.has('fib6') ? dualStack.map(task => this.#sender6(task)) : []
-    const bridges = new Set(Array.from(this.#attached('').values(), task => task.wayOut!.bridge))
-    this.#bridges = state.networks.list().filter(({ id }) => bridges.has(id))
     this.#isUsed = { 4: this.#hasTasks(), 6: hasDualStack }
     this.#hasIpv6 = host.hasIpv6
     this.#hostAddresses = host.addresses
+    // Servers and published ports can be bound to the gateway before the first container starts.
+    const bridges = new Set([...Array.from(this.#attached('').values(), task => task.wayOut!.bridge),
+      ...this.#usableBridges(state.networks.list()).map(({ id }) => id)])
+    this.#bridges = state.networks.list().filter(({ id }) => bridges.has(id))
     const hasIpv4 = hasPublicRoute(host, 4)
     this.isPublic = { 4: hasIpv4, 6: (hasDualStack || !hasIpv4) && hasPublicRoute(host, 6) }
     if (hasDualStack && !host.hasIpv6) this.#faults[6].tell('host', IPV6_DISABLED)
@@ -191,19 +194,10 @@ export class Egress implements HostFeature {
 
   /** Which of a new task's networks, if any, shares its egress interface. @param hasHostPort in `host` mode */
   sharedAmong(networks: readonly NetworkRecord[], hasHostPort = false): NetworkRecord | undefined {
-    const { modules, state } = this.#parts
-    if (modules.missing.has('redirect') || !mayShareInterfaces(state)) return undefined
+    if (!hasHostPort) return preferredBridge(this.#usableBridges(networks))
     // Without IPv6 egress, such a task could not reply to the IPv6 clients of other nodes.
-    if (hasHostPort) {
-      return this.#hasIpv6 || !leadOutsideByIpv6(networks) ? networks.find(({ vni }) => vni === VNI_INGRESS) : undefined
-    }
-    // Another program, such as Docker, may have taken the subnet since the network was created.
-    const foreign = foreignSubnets(this.#hostAddresses)
-    return preferredBridge(
-      networks.filter(one =>
-        !subnetsOf([one]).some(subnet => foreign.some(taken => taken.overlaps(parseIpPrefix(subnet))))
-      ),
-    )
+    const canReply = this.#hasIpv6 || !leadOutsideByIpv6(networks)
+    return canReply && this.#canShare() ? networks.find(({ vni }) => vni === VNI_INGRESS) : undefined
   }
 
   /** The egress interface that is also this endpoint's. @throws LimitError as allocate() */
@@ -315,6 +309,19 @@ export class Egress implements HostFeature {
     state.tasks.update(task, { wayOut: null, ...container && { container } })
     this.release(plug)
     if (task.boundPorts !== undefined) await this.#parts.reconciler.settled()
+  }
+
+  #canShare(): boolean {
+    return !this.#parts.modules.missing.has('redirect') && mayShareInterfaces(this.#parts.state)
+  }
+
+  /** Those that can give a new task egress. Another program, such as Docker, may have taken a subnet in the meantime. */
+  #usableBridges(networks: readonly NetworkRecord[]): NetworkRecord[] {
+    const bridges = this.#canShare() ? networks.filter(({ bridge, internal }) => bridge !== undefined && !internal) : []
+    const foreign = bridges.length === 0 ? [] : foreignSubnets(this.#hostAddresses)
+    return bridges.filter(one =>
+      !subnetsOf([one]).some(subnet => foreign.some(taken => taken.overlaps(parseIpPrefix(subnet))))
+    )
   }
 
   async #removeDevices(task: TaskRecord): Promise<void> {

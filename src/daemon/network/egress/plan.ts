@@ -22,7 +22,7 @@ export type EgressState = Readonly<{
   tunnelPort: number
   gossipPort: number
   forwarded?: readonly ForwardedPort[]
-  /** Of the bridge networks through which tasks have egress, in both families. */
+  /** Of the bridge networks through which tasks have egress or would get it, in both families. */
   bridges?: readonly Gateway[]
   /** The devices and IPv6 addresses of the tasks that have egress in that family. */
   senders6?: readonly Sender[]

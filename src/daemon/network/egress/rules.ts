@@ -69,8 +69,9 @@ export function egressRules(
     ...portRules,
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
-    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
-    ...bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
+    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT),
+      table.rule('forward', 'drop packets that NAT would skip', fromTask, IS_INVALID, COUNTED, DROP)] : [],
+    ...!isUsed || bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
       match('in', { ct: { key: 'status' } }, 'dnat'), ACCEPT)],
     table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
     ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT), ...egressTests.flatMap(isEgress => [

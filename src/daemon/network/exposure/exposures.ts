@@ -100,8 +100,9 @@ export class Exposures implements HostFeature {
 
   /** Creates a network. If it is to be exposed and cannot be on this node, it is removed again. */
   async create(spec: NetworkSpec): Promise<NetworkView> {
-    const { changes, networks } = this.#parts
+    const { changes, networks, reconciler } = this.#parts
     const view = await changes.run(() => networks.create(spec))
+    if (view.driver === 'bridge') await reconciler.settled() // the host gets its gateway address
     if (spec.expose !== true) return view
     return this.expose(view.id).catch(async error => {
       await changes.runSurely(() => networks.remove(view.id)).catch(() => {})

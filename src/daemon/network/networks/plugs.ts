@@ -70,8 +70,10 @@ export function mayShareInterfaces({ link }: Pick<NodeState, 'link'>): boolean {
   return (link?.records.settings.get(KEY_SETTINGS)?.maxLevel ?? Infinity) >= FEATURES.sharedInterfaces
 }
 
-/** Of the bridge networks that can give a task egress, the one that Docker prefers: dual-stack, and then by name. */
-export function preferredBridge(networks: readonly NetworkRecord[]): NetworkRecord | undefined {
-  return networks.filter(({ bridge, internal }) => bridge !== undefined && !internal)
-    .sort((a, b) => Number(a.subnet6 === undefined) - Number(b.subnet6 === undefined) || (a.name < b.name ? -1 : 1))[0]
+/** The one that Docker prefers for egress: dual-stack, and then by name. */
+export function preferredBridge(bridges: readonly NetworkRecord[]): NetworkRecord | undefined {
+  return bridges
+    .toSorted((a, b) =>
+      Number(a.subnet6 === undefined) - Number(b.subnet6 === undefined) || (a.name < b.name ? -1 : 1)
+    )[0]
 }
