@@ -108,6 +108,16 @@ lab.test('egress and ports work without the daemon, and a broken interface is re
   t.same(await layoutOf(a), A)
 })
 
+lab.test('the default routes of a container with NET_ADMIN follow the MTU of the host', async () => {
+  await serve('admin', '--network dual --cap-add NET_ADMIN')
+  const admin = await placeOf('admin')
+  await sh('ip link set eth0 mtu 1400')
+  await until('it is lowered', async () => (await lab.sh(admin, 'ip route show default')).includes('mtu 1400'))
+  await sh('ip link set eth0 mtu 1500')
+  await until('it is raised', async () => !(await lab.sh(admin, 'ip route show default')).includes('mtu'))
+  await sh('docker rm -f admin')
+})
+
 lab.test('policies and flows cover both kinds of traffic', async t => {
   await serve('guarded', '--network app --ip 172.30.0.12 --label guarded -p 8082:80')
   const guarded = await placeOf('guarded')

@@ -23,10 +23,12 @@ import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../../wire/ether.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { bothEnds, makePair } from '../egress/devices.ts'
+import { bothEnds, makePair, settingOf } from '../egress/devices.ts'
+import { releaseRoutes } from '../egress/routes.ts'
 import { plugAddresses, type PlugAddresses } from '../networks/plugs.ts'
 import type { Applied } from '../endpoints/applied.ts'
-import { configureEndpoint, isInSubnet, netnsOf, type TaskPort } from '../endpoints/endpoints.ts'
+import { configureEndpoint, hasIpv6, isInSubnet, netnsOf, type TaskPort } from '../endpoints/endpoints.ts'
+import { INGRESS_TABLE, SOURCE_PRIORITY } from '../endpoints/ingress-routes.ts'
 import { tapOf } from '../host/names.ts'
 import { withHost } from '../routed/devices.ts'
 import { translateIngress } from './port-nat.ts'
@@ -44,6 +46,10 @@ export async function configureShared(state: NodeState, port: TaskPort, applied:
   const [netns, plug, addresses] = [netnsOf(task), task.wayOut!, plugAddresses(state, task)!]
   const isBridge = plug.bridge !== undefined
   if (!isInSubnet(endpoint, network)) return
+  if (isBridge && !hasIpv6(network)) { // the kernel removes IPv6 from an interface with this MTU
+    await releaseRoutes(netns, plug.interface, { family: 6, gateway: addresses[6].gateway.address }, applied)
+    applied.forget(settingOf(plug, 6))
+  }
   await withHost(host => withRtnetlink(netns, async rt => {
     let [near, far] = await bothEnds(host, rt, plug)
     // The task has renamed its end, or has moved it to another namespace.

@@ -36,16 +36,20 @@ export async function setRoutes(rt: Rtnetlink, hop: Hop, reach: Reach, applied: 
   const all = [{ destination: DEFAULT_ROUTES[family], device, gateway }]
   const some = PRIVATE_RANGES[family].map(destination => ({ destination, device, gateway, metric: PRIVATE_METRIC }))
   const [wanted, unwanted] = reach === 'all' ? [all, some] : [some, all]
+  const mtuSetting = `${settingOf(family)}Mtu`
+  // The task may narrow its routes. An earlier release recorded no MTU, and set only those that IPv6 cannot have.
+  const isTasksOwn = (found = 0): boolean =>
+    applied.isSelfManaged && found >= IPV6_MTU_MIN_OCTETS
+    && found < (mtu ?? Infinity) && String(found) !== applied.get(mtuSetting)
   // One of the two sets is complete at every step, so an interrupted change does not look like the task's.
   for (const route of wanted) {
     const found = find(route)
-    // Any other MTU of the route is the task's own.
-    const isOutdated = found !== undefined && found.mtu !== mtu
-      && (mtu !== undefined || !applied.isSelfManaged || found.mtu! < IPV6_MTU_MIN_OCTETS)
-    if (found === undefined || isOutdated) await putRoute(rt, { ...route, mtu })
+    if (found === undefined || (found.mtu !== mtu && !isTasksOwn(found.mtu))) await putRoute(rt, { ...route, mtu })
   }
   for (const route of unwanted) if (find(route) !== undefined) await deleteRoute(rt, route)
   applied.set(settingOf(family), String(device))
+  if (mtu === undefined) applied.forget(mtuSetting)
+  else applied.set(mtuSetting, String(mtu))
 }
 
 export async function removeRoutes(rt: Rtnetlink, hop: Hop): Promise<void> {
