@@ -217,6 +217,14 @@ lab.test('beside an overlay network it arrives on eth1, also over IPv6', async t
   t.match(await lab.run('node1', 'tapmesh', 'doctor'), { code: 0 })
 })
 
+lab.test('a client whose address is in the subnet of an overlay network of the task gets replies', async () => {
+  const { address } = await serviceOnNode('overlap', '--network wire -p mode=host,published=8094,target=80', '0.0.0.0')
+  await lab.sh('client', `ip address add 10.30.0.77/32 dev lo; ip route add ${NODE} dev eth1 src 10.30.0.77`)
+  await sh(`ip route add 10.30.0.77 via ${CLIENT}`)
+  await untilReply(`${address} 10.30.0.77`, 'client', 'tcp', NODE, 8094)
+  await lab.sh('client', 'ip address del 10.30.0.77/32 dev lo')
+})
+
 lab.test('while the cluster is held for a downgrade, new tasks have the interfaces of 0.4.0', async t => {
   await sh('tapmesh cluster feature-level --max 8')
   const { where } = await serviceOnNode('held', '-p mode=host,published=8093,target=80')

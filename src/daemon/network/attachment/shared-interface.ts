@@ -18,7 +18,9 @@ import { type Link, linkByName, setLink, setNoArp } from '../../../kernel/netlin
 import { macOctets } from '../../../kernel/netlink/message.ts'
 import { setNeighbour } from '../../../kernel/netlink/neighbour.ts'
 import { type FrameRule, setFrameRules } from '../../../kernel/netlink/redirect.ts'
+import { deviceTowards, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { addRule } from '../../../kernel/netlink/rule.ts'
 import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../../wire/ether.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -74,6 +76,25 @@ export async function configureShared(state: NodeState, port: TaskPort, applied:
     await setLink(host, near.name, { mac, mtu: network.mtu, up: true })
   }))
   await (isBridge ? configureEndpoint(netns, endpoint, network, applied) : translateIngress(state, task))
+}
+
+/**
+ * A client's address can lie in the subnet of another network of the task, whose route would get the replies. Call it
+ * after the task has its egress address.
+ */
+export async function routeRepliesPastNetworks(state: NodeState, task: TaskRecord): Promise<void> {
+  const [plug, addresses] = [task.wayOut, plugAddresses(state, task)]
+  if (plug?.ingress === undefined || addresses === null) return
+  const subnets = task.endpoints.filter(({ network }) => network !== plug.ingress)
+    .flatMap(({ network }) => state.networks.get(network)?.subnet ?? [])
+  if (subnets.length === 0) return
+  const gateway = addresses[4].gateway.address
+  await withRtnetlink(netnsOf(task), async rt => {
+    const device = (await linkByName(rt, plug.interface))?.index
+    if (device === undefined || await deviceTowards(rt, gateway) !== device) return // the task has changed it
+    for (const destination of subnets) await setRoute(rt, { destination, device, gateway, table: INGRESS_TABLE })
+    await addRule(rt, { family: 4, priority: SOURCE_PRIORITY, table: INGRESS_TABLE, source: plug.address })
+  })
 }
 
 /** The task knows the gateway's MAC, but loses that entry when it takes its interface down. */

@@ -18,6 +18,7 @@ import type { Needs } from '../parts.ts'
 import type { Drift } from './drift.ts'
 import { divertFirstDatagrams } from './first-datagrams.ts'
 import { portNatFingerprint } from './port-nat.ts'
+import { routeRepliesPastNetworks } from './shared-interface.ts'
 import { setNetworkSysctls } from './sysctls.ts'
 
 export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
@@ -103,6 +104,7 @@ async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNe
   await parts.egress.attach(task, applied)
   await divertFirstDatagrams(parts, task, parts.egress.hasIpv6(task))
   await answerDatagrams(parts, task)
+  await routeRepliesPastNetworks(parts.state, task)
   if (isNew) setNetworkSysctls(netnsOf(task), task) // they may name any interface, and may disable IPv6
   checkTaskIpv6(parts, task)
   parts.dns.look(task)

@@ -16,7 +16,7 @@ import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/stat
 
 /** In a task's namespace. Its number is the VNI of the ingress network. */
 export const INGRESS_TABLE = 4096
-const SOURCE_PRIORITY = 99
+export const SOURCE_PRIORITY = 99
 /** The kernel stores a path MTU with the route for the reply's source. A socket without an address must use that route too. */
 const DATAGRAMS_TO_NODES: RuleSpec = { priority: 97, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, suppressedPrefix: 0 }
 /** The device group of the task's egress interface: see attachment/first-datagrams.ts. */
