@@ -92,6 +92,17 @@ lab.test('the host has the gateway address of a network without containers', asy
   await sh('docker rm -f bound; docker network rm idle')
 })
 
+lab.test('a segment that belongs to no connection does not leave with the address of the container', async t => {
+  const a = await placeOf('a')
+  await lab.sh('client', `nft 'table ip leaks { chain in { type filter hook prerouting priority raw;
+    ip saddr 172.30.0.10 counter; }; }'`)
+  await lab.out(a, 'python3', '-c', `import socket, struct
+fin = struct.pack('!HHIIBBHHH', 40000, 80, 1, 1, 0x50, 0x11, 100, 0, 0)
+socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP).sendto(fin, ('${CLIENT}', 0))`)
+  t.equal(await ask(a, 'tcp', CLIENT), `${CLIENT} ${NODE}`)
+  t.match(await lab.sh('client', 'nft list table ip leaks'), 'packets 0 ')
+})
+
 lab.test('egress and ports work without the daemon, and a broken interface is repaired', async t => {
   const [a, b] = await Promise.all(['a', 'b'].map(placeOf))
   await lab.daemon('node1', 'kill')

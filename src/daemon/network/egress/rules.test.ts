@@ -36,6 +36,7 @@ test('tasks get out, answers come back, and that is all', t => {
     `iifname == ${OURS}, oifname == ${OURS}, counter, drop`,
     `iifname == ${OURS}, saddr != ${SUBNET}, counter, drop`,
     `oifname == ${OURS}, state in ["established","related"], accept`,
+    `iifname == ${OURS}, state in "invalid", counter, drop`,
     `oifname == ${OURS}, counter, drop`,
   ])
   t.deepEqual(rulesOf(rules, 'postrouting'), [

@@ -11,6 +11,7 @@ export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
 const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
+const IS_INVALID = match('in', { ct: { key: 'state' } }, 'invalid')
 const ROUTE_MSS = { rt: { key: 'mtu' } }
 /** To what fits the routes to both the source and the destination. The kernel never raises it. */
 const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: ROUTE_MSS } }
