@@ -18,15 +18,19 @@ import { type Link, linkByName, setLink, setNoArp } from '../../../kernel/netlin
 import { macOctets } from '../../../kernel/netlink/message.ts'
 import { setNeighbour } from '../../../kernel/netlink/neighbour.ts'
 import { type FrameRule, setFrameRules } from '../../../kernel/netlink/redirect.ts'
+import { deviceTowards, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { addRule } from '../../../kernel/netlink/rule.ts'
 import { withRtnetlink } from '../../../overlay/interfaces.ts'
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../../wire/ether.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { bothEnds, makePair } from '../egress/devices.ts'
+import { bothEnds, makePair, settingOf } from '../egress/devices.ts'
+import { releaseRoutes } from '../egress/routes.ts'
 import { plugAddresses, type PlugAddresses } from '../networks/plugs.ts'
 import type { Applied } from '../endpoints/applied.ts'
-import { configureEndpoint, isInSubnet, netnsOf, type TaskPort } from '../endpoints/endpoints.ts'
+import { configureEndpoint, hasIpv6, isInSubnet, netnsOf, type TaskPort } from '../endpoints/endpoints.ts'
+import { INGRESS_TABLE, SOURCE_PRIORITY } from '../endpoints/ingress-routes.ts'
 import { tapOf } from '../host/names.ts'
 import { withHost } from '../routed/devices.ts'
 import { translateIngress } from './port-nat.ts'
@@ -44,6 +48,10 @@ export async function configureShared(state: NodeState, port: TaskPort, applied:
   const [netns, plug, addresses] = [netnsOf(task), task.wayOut!, plugAddresses(state, task)!]
   const isBridge = plug.bridge !== undefined
   if (!isInSubnet(endpoint, network)) return
+  if (isBridge && !hasIpv6(network)) { // the kernel removes IPv6 from an interface with this MTU
+    await releaseRoutes(netns, plug.interface, { family: 6, gateway: addresses[6].gateway.address }, applied)
+    applied.forget(settingOf(plug, 6))
+  }
   await withHost(host => withRtnetlink(netns, async rt => {
     let [near, far] = await bothEnds(host, rt, plug)
     // The task has renamed its end, or has moved it to another namespace.
@@ -68,6 +76,25 @@ export async function configureShared(state: NodeState, port: TaskPort, applied:
     await setLink(host, near.name, { mac, mtu: network.mtu, up: true })
   }))
   await (isBridge ? configureEndpoint(netns, endpoint, network, applied) : translateIngress(state, task))
+}
+
+/**
+ * A client's address can lie in the subnet of another network of the task, whose route would get the replies. Call it
+ * after the task has its egress address.
+ */
+export async function routeRepliesPastNetworks(state: NodeState, task: TaskRecord): Promise<void> {
+  const [plug, addresses] = [task.wayOut, plugAddresses(state, task)]
+  if (plug?.ingress === undefined || addresses === null) return
+  const subnets = task.endpoints.filter(({ network }) => network !== plug.ingress)
+    .flatMap(({ network }) => state.networks.get(network)?.subnet ?? [])
+  if (subnets.length === 0) return
+  const gateway = addresses[4].gateway.address
+  await withRtnetlink(netnsOf(task), async rt => {
+    const device = (await linkByName(rt, plug.interface))?.index
+    if (device === undefined || await deviceTowards(rt, gateway) !== device) return // the task has changed it
+    for (const destination of subnets) await setRoute(rt, { destination, device, gateway, table: INGRESS_TABLE })
+    await addRule(rt, { family: 4, priority: SOURCE_PRIORITY, table: INGRESS_TABLE, source: plug.address })
+  })
 }
 
 /** The task knows the gateway's MAC, but loses that entry when it takes its interface down. */

@@ -11,6 +11,7 @@ export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
 const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
+const IS_INVALID = match('in', { ct: { key: 'state' } }, 'invalid')
 const ROUTE_MSS = { rt: { key: 'mtu' } }
 /** To what fits the routes to both the source and the destination. The kernel never raises it. */
 const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: ROUTE_MSS } }
@@ -72,8 +73,9 @@ export function egressRules(
     ...portRules,
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
-    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
-    ...bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
+    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT),
+      table.rule('forward', 'drop packets that NAT would skip', fromTask, IS_INVALID, COUNTED, DROP)] : [],
+    ...!isUsed || bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
       match('in', { ct: { key: 'status' } }, 'dnat'), ACCEPT)],
     table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
     ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT), ...egressTests.flatMap(isEgress => [
