@@ -26,8 +26,8 @@ const OPTIONS = [...['/usr', '/lib', '/lib64'].map(path => [path, path]), [PROGR
 
 /** `tree`: of tapmesh; null for Docker. */
 type Subject = Readonly<{ title: string; tree: string | null; node: string; address: string }>
-/** The process in whose network namespace the client runs, and the server's address and port. */
-type Call = readonly [pid: string, address: string, port: string]
+/** The client's network namespace, and the server's address and port. */
+type Call = readonly [netns: string, address: string, port: string]
 const PATHS = ['Egress', 'Published port', 'Between containers', 'Port in `host` mode'] as const
 type Calls = Readonly<Record<typeof PATHS[number], Call>>
 
@@ -53,10 +53,11 @@ const COMMAND = {
   },
 } as const
 
-const inNetns = (pid: string, ...command: string[]): string[] => ['nsenter', '--target', pid, '--net', ...command]
+const inNetns = (netns: string, ...command: string[]): string[] => ['nsenter', `--net=${netns}`, ...command]
+const clientOf = (lab: Lab): string => `/proc/${lab.pidOf('client')}/ns/net`
 
-async function connect([pid, address, port]: Call, mode: string, ...words: string[]) {
-  return JSON.parse(await run(inNetns(pid, PROGRAM, mode, address, port, ...words)))
+async function connect([netns, address, port]: Call, mode: string, ...words: string[]) {
+  return JSON.parse(await run(inNetns(netns, PROGRAM, mode, address, port, ...words)))
 }
 
 /** @returns also the version of the engine */
@@ -68,17 +69,19 @@ async function deploy(lab: Lab, engine: string, { address, node, tree }: Subject
   const server = [...OPTIONS, '--stop-signal', 'KILL', IMAGE, '/connect', 'serve', PORT]
   await docker('import', `${engine}/whoami.tar`, IMAGE)
   await docker('network', 'create', 'app')
-  await docker('run', '-d', '--name', 'a', '--network', 'app', '-p', `${PUBLISHED}:${PORT}`, ...server)
-  await docker('run', '-d', '--name', 'b', '--network', 'app', ...server)
+  await docker('run', '-d', '--name', 'server', '--network', 'app', '-p', `${PUBLISHED}:${PORT}`, ...server)
+  await docker('run', '-d', '--name', 'client', '--network', 'app', ...server)
   await docker('swarm', 'init', '--advertise-addr', 'eth1')
   await docker('service', 'create', '--detach', '--no-resolve-image', '-p',
     `mode=host,published=${HOST_MODE},target=${PORT}`,
     ...server)
-  const [b, client] = [await docker('inspect', '-f', '{{.State.Pid}}', 'b'), String(lab.pidOf('client'))]
+  const pid = await docker('inspect', '-f', '{{.State.Pid}}', 'client')
+  const [container, client] = [`/proc/${lab.pidOf(node)}/root/proc/${pid}/ns/net`, clientOf(lab)]
   const calls: Calls = {
-    'Egress': [b, CLIENT, PORT],
+    'Egress': [container, CLIENT, PORT],
     'Published port': [client, address, PUBLISHED],
-    'Between containers': [b, await docker('inspect', '-f', '{{.NetworkSettings.Networks.app.IPAddress}}', 'a'), PORT],
+    'Between containers': [container,
+      await docker('inspect', '-f', '{{.NetworkSettings.Networks.app.IPAddress}}', 'server'), PORT],
     'Port in `host` mode': [client, address, HOST_MODE],
   }
   return [calls, tree === null ? await docker('version', '-f', '{{.Server.Version}}') : await version(tree)]
@@ -121,7 +124,7 @@ await runCommand(COMMAND, async values => {
   closeOnSignals(close)
   try {
     await lab.script(['up', '--nodes', String(subjects.length), '--bare', '--no-daemon'])
-    const client = String(lab.pidOf('client'))
+    const client = clientOf(lab)
     await run(inNetns(client, 'sysctl', '-qw', 'net.ipv4.tcp_congestion_control=reno'))
     server = spawn('nsenter', inNetns(client, PROGRAM, 'serve', PORT).slice(1), { stdio: 'ignore' })
     const deployed = await Promise.all(subjects.map(subject => deploy(lab, engine, subject)))
