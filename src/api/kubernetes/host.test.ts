@@ -56,12 +56,20 @@ test('a new cluster gossips on port 7947, and an existing one keeps its port', a
   becomeMember(first)
   t.is(await chooseGossipPort(first, undefined, unreachable), 7947)
   t.is(await chooseGossipPort(first, 7946, unreachable), 7946)
-  t.is(await chooseGossipPort(first, undefined, unreachable), 7946, 'the last port stays')
+  t.is(await chooseGossipPort(first, undefined, unreachable), 7947, 'a rollback of the setting restores the port')
+  for (const damage of ['', '\0\0\0\0', '79470']) {
+    writeFileSync(join(first, 'gossip-port'), damage)
+    t.is(await chooseGossipPort(first, undefined, unreachable), 7947)
+  }
 
   becomeMember(upgraded)
+  t.is(await chooseGossipPort(upgraded, 8000, unreachable), 8000)
   t.is(await chooseGossipPort(upgraded, undefined, unreachable), 7946)
+  t.is(await chooseGossipPort(added, undefined, kubernetes), 7947)
   secret.record = { id: '', token: '', members: [{ name: 'a', address: '[fd00::1]:7946' }] }
   t.is(await chooseGossipPort(added, undefined, kubernetes), 7946)
+  becomeMember(added)
+  t.is(await chooseGossipPort(added, undefined, unreachable), 7946)
 
   const options = readOptions({ ...ENV, TAPMESH_SETTINGS: 'mesh: {listenAddress: eth1}' })
   t.is(options.gossipPort, undefined)
