@@ -1,5 +1,5 @@
 // The agent's options, its probes, its files on the host, and its turns with other pods.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync,
   writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -93,6 +93,22 @@ test('only the plugins that the host lacks are installed, updated and removed', 
   t.is(await install(3), 'own\n')
   removePlugins(paths)
   t.deepEqual(readdirSync(paths.bin).sort(), ['loopback', 'portmap'])
+})
+
+test('without iptables, portmap gets no ports, so that their pods still start and stop', async t => {
+  const [paths, PATH] = [{ source: temporary(t), copies: temporary(t), bin: temporary(t) }, temporary(t)]
+  writeFileSync(join(paths.source, 'ld-test.so'), '#!/bin/sh\ncommand -p cat; exit 3\n', { mode: 0o755 })
+  await installPlugins(paths)
+  const portMappings = [{ HostPort: 8080 }]
+  const input = JSON.stringify({ capabilities: { portMappings: true }, runtimeConfig: { portMappings }, name: 'a\\n' })
+  const run = () => {
+    const { status, stderr, stdout } = spawnSync(join(paths.bin, 'portmap'), { input, env: { PATH }, encoding: 'utf8' })
+    const { name, runtimeConfig } = JSON.parse(stdout)
+    return [status, name, runtimeConfig.portMappings, stderr.includes('install iptables')]
+  }
+  t.deepEqual(run(), [3, 'a\\n', undefined, true])
+  writeFileSync(join(PATH, 'iptables'), '', { mode: 0o755 })
+  t.deepEqual(run(), [3, 'a\\n', portMappings, false])
 })
 
 test('an overlap with the pod subnet names the leftover device, and no other', t => {

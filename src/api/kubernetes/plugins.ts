@@ -23,8 +23,25 @@ export async function installPlugins({ bin, copies, source }: PluginPaths): Prom
   if (names.length === 0 || !existsSync(source)) return
   const copy = await copyProgram(source, copies)
   const loader = readdirSync(copy).find(name => name.startsWith('ld-'))
-  for (const name of names)
-    installFile(join(bin, name), `${HEADER}exec ${copy}/${loader} --library-path ${copy} ${copy}/${name} "$@"\n`, 0o755)
+  for (const name of names) {
+    const command = `${copy}/${loader} --library-path ${copy} ${copy}/${name} "$@"`
+    installFile(join(bin, name), `${HEADER}${name === 'portmap' ? withoutIptables(command) : ''}exec ${command}\n`,
+      0o755)
+  }
+}
+
+/**
+ * Without iptables, portmap fails to add and to delete a pod with a host port, so the script hides the ports from it.
+ * The agent cannot decide this: the runtime has its own PATH, on which k3s provides an iptables.
+ */
+function withoutIptables(command: string): string {
+  return `if ! command -v iptables >/dev/null; then
+  config=$(command -p cat)
+  case $config in *[Hh]ostPort*) echo 'tapmesh: host ports are ignored; install iptables on this node' >&2; esac
+  printf %s "$config" | command -p sed 's/"portMappings"/"ignored"/g' | ${command}
+  exit
+fi
+`
 }
 
 export function removePlugins({ bin }: PluginPaths): void {
