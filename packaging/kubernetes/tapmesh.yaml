@@ -141,6 +141,8 @@ spec:
             # The cluster CIDR. It and encryption cannot change after installation. Dual-stack: 10.244.0.0/16,fd00:244::/64
             - name: TAPMESH_SUBNET
               value: 10.244.0.0/16
+            - name: TAPMESH_CHECK_SUBNET
+              value: "true"
             - name: TAPMESH_ENCRYPTED
               value: "false"
             # From 1 to 5. Only these nodes hold the CA key.
