@@ -1,5 +1,5 @@
 // The agent's options, its probes, its files on the host, and its turns with other pods.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync,
   writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -56,12 +56,20 @@ test('a new cluster gossips on port 7947, and an existing one keeps its port', a
   becomeMember(first)
   t.is(await chooseGossipPort(first, undefined, unreachable), 7947)
   t.is(await chooseGossipPort(first, 7946, unreachable), 7946)
-  t.is(await chooseGossipPort(first, undefined, unreachable), 7946, 'the last port stays')
+  t.is(await chooseGossipPort(first, undefined, unreachable), 7947, 'a rollback of the setting restores the port')
+  for (const damage of ['', '\0\0\0\0', '79470']) {
+    writeFileSync(join(first, 'gossip-port'), damage)
+    t.is(await chooseGossipPort(first, undefined, unreachable), 7947)
+  }
 
   becomeMember(upgraded)
+  t.is(await chooseGossipPort(upgraded, 8000, unreachable), 8000)
   t.is(await chooseGossipPort(upgraded, undefined, unreachable), 7946)
+  t.is(await chooseGossipPort(added, undefined, kubernetes), 7947)
   secret.record = { id: '', token: '', members: [{ name: 'a', address: '[fd00::1]:7946' }] }
   t.is(await chooseGossipPort(added, undefined, kubernetes), 7946)
+  becomeMember(added)
+  t.is(await chooseGossipPort(added, undefined, unreachable), 7946)
 
   const options = readOptions({ ...ENV, TAPMESH_SETTINGS: 'mesh: {listenAddress: eth1}' })
   t.is(options.gossipPort, undefined)
@@ -85,6 +93,22 @@ test('only the plugins that the host lacks are installed, updated and removed', 
   t.is(await install(3), 'own\n')
   removePlugins(paths)
   t.deepEqual(readdirSync(paths.bin).sort(), ['loopback', 'portmap'])
+})
+
+test('without iptables, portmap gets no ports, so that their pods still start and stop', async t => {
+  const [paths, PATH] = [{ source: temporary(t), copies: temporary(t), bin: temporary(t) }, temporary(t)]
+  writeFileSync(join(paths.source, 'ld-test.so'), '#!/bin/sh\ncommand -p cat; exit 3\n', { mode: 0o755 })
+  await installPlugins(paths)
+  const portMappings = [{ HostPort: 8080 }]
+  const input = JSON.stringify({ capabilities: { portMappings: true }, runtimeConfig: { portMappings }, name: 'a\\n' })
+  const run = () => {
+    const { status, stderr, stdout } = spawnSync(join(paths.bin, 'portmap'), { input, env: { PATH }, encoding: 'utf8' })
+    const { name, runtimeConfig } = JSON.parse(stdout)
+    return [status, name, runtimeConfig.portMappings, stderr.includes('install iptables')]
+  }
+  t.deepEqual(run(), [3, 'a\\n', undefined, true])
+  writeFileSync(join(PATH, 'iptables'), '', { mode: 0o755 })
+  t.deepEqual(run(), [3, 'a\\n', portMappings, false])
 })
 
 test('an overlap with the pod subnet names the leftover device, and no other', t => {
