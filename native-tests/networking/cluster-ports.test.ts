@@ -10,6 +10,7 @@ import { deployStable } from './converged.ts'
 const lab = useLab({ nodes: 2, peers: 'cluster', ipv6: true,
   needs: { tools: ['ip', 'nft', 'ping', 'python3', 'setpriv'] } })
 const [TUNNEL, GOSSIP, HARMLESS, PUBLISHED, HOST_ECHO] = [4789, 7946, 9, 7007, 7008]
+const NODE_PORT = 30_000
 const [IPV4] = FAMILIES
 const TASK = 'node1/task'
 /** No daemon sends this mark, or a TCP segment with this TTL. */
@@ -175,6 +176,21 @@ lab.test('a pod reaches a translated address on the tunnel port, unless it leads
       const packets = [`udp,0,${to},${TUNNEL}`, `udp,${TUNNEL},${to},${TUNNEL}`, `udp,0,${to},${HARMLESS}`]
       t.same(await reached(name, 'node1/front', packets, expected), expected, `${name} at ${to}`)
     }
+  }
+  await client.exposeNetwork('translated', { pods: true })
+  await lab.out('node1', 'nft', `table ip services {
+    chain in { ${
+      Object.values(targets).map((to, n) => `udp dport ${NODE_PORT + n} dnat to ${to}:${TUNNEL}
+      udp dport ${NODE_PORT + 10 + n} dnat to ${to}:${HARMLESS}`).join('\n')
+    }
+    }
+    chain out { type nat hook postrouting priority 100; ct status dnat masquerade; }; }`)
+  await until('the rule',
+    async () => (await lab.sh('node1', 'nft list table ip tapmesh_host')).includes('lead to the tunnel'))
+  for (const [n, name] of Object.keys(targets).slice(0, -1).entries()) {
+    const expected = name === 'node1/back' ? [HARMLESS, TUNNEL] : [HARMLESS]
+    const packets = [n, 10 + n].map(offset => `udp,0,${IPV4.ofNode('node1')},${NODE_PORT + offset}`)
+    t.same(await reached(name, 'client', packets, expected), expected, `${name} behind a node port`)
   }
   await lab.out('node1', 'nft', 'delete', 'table', 'ip', 'services')
   await lab.tapmesh('node1', 'rm', '-f', 'front', 'back')

@@ -145,6 +145,9 @@ lab.test('policies and flows cover both kinds of traffic', async t => {
   for (const line of [`guarded +${CLIENT} +80/udp .*answered`, `guarded +${CLIENT} +80/tcp .*denied`,
     'guarded +a +80/tcp +app +denied'])
     await until(line, async () => new RegExp(line).test(await sh('tapmesh flows guarded')))
+  t.match(await sh(`tapmesh trace --what-if 'tcp guarded > ${CLIENT}:80' || true`),
+    /on the egress interface.*policy out/)
+  t.match(await sh("tapmesh trace --what-if 'tcp b > a:80'"), /b.* a.*would (be delivered|reach)/)
   await sh('tapmesh policy rm in out; docker rm -f guarded')
 })
 

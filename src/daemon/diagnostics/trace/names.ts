@@ -87,17 +87,19 @@ export function namesOf(parts: NameParts): Names {
     ...(link === null ? [] : serviceFacts(link.records)).flatMap(({ spec }) => spec.task.hostNetwork ? spec.name : [])]
   const ids = new Map([...state.networks.list().map(({ id, name }) => [id, name] as const),
     ...[...link?.records.nodes ?? []].map(([id, { name }]) => [id, name] as const)])
+  const ownTasks = (isListed: (network: string) => boolean): NamedTask[] =>
+    state.tasks.list().flatMap(({ endpoints, id, name }) =>
+      endpoints.filter(({ network }) => isListed(network)).map(({ address, network, portId }) => ({ ...own, id, portId,
+        name, fullName: name, service: null, address, vni: vnis.get(network) ?? 0 })
+      )
+    )
   if (link === null) {
     return {
       ...own,
       isClusterWide,
       onHost,
       ids,
-      tasks: state.tasks.list().flatMap(({ endpoints, id, name }) =>
-        endpoints.map(({ address, network, portId }) => ({ ...own, id, portId, name, fullName: name, service: null,
-          address, vni: vnis.get(network) ?? 0 })
-        )
-      ),
+      tasks: ownTasks(() => true),
       services: [],
       nodes: new Map([[own.node, underlay.address]]),
       nodes6: new Map(underlay.address6 === undefined ? [] : [[own.node, underlay.address6]]),
@@ -115,8 +117,9 @@ export function namesOf(parts: NameParts): Names {
     onHost,
     ids,
     restricting: (taskId, direction) => parts.plane.publisher.policies.restricting(taskId, direction),
+    // The cluster has no rows for the endpoints in bridge networks.
     tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
-      .map(({ address, key, labels, network, task, taskId }) => {
+      .map(({ address, key, labels, network, task, taskId }): NamedTask => {
         const pod = labels && parts.plane.publisher.policies.kubernetes.podOf(labels)
         const node = nodeName(ownerOf(key))
         const portId = Number(key.slice(key.indexOf('/') + 1))
@@ -124,7 +127,7 @@ export function namesOf(parts: NameParts): Names {
           : pod !== undefined ? { name: `${pod.namespace}/${pod.name}`, service: null }
           : { name: shortTaskName({ fullName: task, node }), service: parseTaskName(task)?.service ?? null }
         return { address, id: taskId, fullName: task, node, vni: vniOf(network), portId, ...named }
-      }),
+      }).concat(ownTasks(network => state.networks.get(network)?.bridge !== undefined)),
     services: servedFacts(link.records).map(({ id, spec, vips }) => ({
       id,
       name: spec.name,

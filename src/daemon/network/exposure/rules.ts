@@ -20,6 +20,7 @@ export type ExposedNetwork = Readonly<{
   internal: boolean
   route: boolean
   isBridge?: boolean
+  isForPods?: boolean | undefined
 }>
 
 const HOSTS = `${EXPOSURE_PREFIX}*`
@@ -40,11 +41,16 @@ const IS_DNAT = match('in', { ct: { key: 'status' } }, 'dnat')
 export function exposureRules(family: Family, networks: readonly ExposedNetwork[], resolverPort: number | null,
   ownPorts: readonly number[], hasFib = true): NftCommand[] {
   const table = EXPOSURE_TABLES[family]
+  // A node port can lead to the tunnel port of a node, and its clients get the address of a node.
+  const dropMappedTunnel = (chain: string, ...tests: NftCommand[]): NftCommand[] =>
+    !networks.some(({ isForPods }) => isForPods) ? [] : [table.rule(chain, 'drop Services that lead to the tunnel port',
+      match('==', field('dport', 'udp'), ownPorts[0]), IS_DNAT, ...tests, COUNTED, DROP)]
   return table.replacement([
     ...family === 6 ? reversePathRules(table, hasFib) : [],
     ...bridgeSourceRules(table, networks.filter(({ isBridge }) => isBridge), hasFib),
 
     table.chain('input', 'filter', PRIORITY_FILTER),
+    ...dropMappedTunnel('input'),
     table.rule('input', 'allow known connections', IS_KNOWN, ACCEPT),
     table.rule('input', 'allow mapped ports', IS_DNAT, ACCEPT),
     table.rule('input', 'drop traffic that was sent to a pod', device('iifname', TAPS), COUNTED, DROP),
@@ -54,6 +60,7 @@ export function exposureRules(family: Family, networks: readonly ExposedNetwork[
       device('iifname', one.interface), table.address('daddr', '!=', one.subnet), COUNTED, DROP)),
 
     table.chain('forward', 'filter', PRIORITY_FILTER),
+    ...dropMappedTunnel('forward', ...otherDevice('oifname', OVERLAY)),
     table.rule('forward', 'allow known connections', IS_KNOWN, ACCEPT),
     table.rule('forward', 'allow mapped ports', IS_DNAT, ACCEPT),
     table.rule('forward', 'allow published ports', device('oifname', INGRESS_DEVICE), ACCEPT),
