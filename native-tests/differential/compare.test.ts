@@ -5,18 +5,18 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { readOrEmpty } from '../../src/base/read-file.ts'
-import { Lab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
-import { LabSwarm, prepareEngine, SWARM_NEEDS, SWARM_SOCKET } from '../harness/swarm.ts'
+import { SWARM_NEEDS } from '../harness/swarm.ts'
 import { DIFFERENCES } from './differences.ts'
-import { BOX, writeImages } from './images.ts'
 import { problemsOf, type Results } from './results.ts'
-import { Side } from './side.ts'
+import type { Side } from './side.ts'
+import { onSwarm, onTapmesh } from './sides.ts'
 
 type Outcome = Readonly<{ results: Results; errors: readonly string[] }>
 
 const CHECKS_MIN = 200
-const NEEDS = { ...SWARM_NEEDS, tools: [...SWARM_NEEDS.tools!, 'podman', 'crun', 'dig'], files: ['/bin/busybox'] }
+const NEEDS = { ...SWARM_NEEDS, tools: [...SWARM_NEEDS.tools!, 'podman', 'crun', 'dig', 'python3'],
+  files: ['/bin/busybox'] }
 const DIRECTORY = join(import.meta.dirname, 'subjects')
 /** The subject "nodes" changes the cluster, so it is the last. */
 const ALL = readdirSync(DIRECTORY).map(file => file.replace(/\.ts$/, ''))
@@ -30,17 +30,6 @@ const SCENARIOS = new Map(await Promise.all(SUBJECTS.map(async subject => {
 const SAVED = process.env['SWARM_RESULTS']
 const LISTED = Object.values(DIFFERENCES).flat().flatMap(({ checks = {} }) => Object.entries(checks))
 
-/** Forms a cluster of one manager and two workers, with the command that the manager prints. */
-async function formCluster(side: Side): Promise<void> {
-  await side.sh(
-    `for node in ${side.lab.nodes.join(' ')}; do on $node docker load -i ${await writeImages(side.lab)}; done
-    docker swarm init --advertise-addr 192.168.56.11
-    join=$(docker swarm join-token worker | grep -o 'swarm join --token.*')
-    on node2 docker $join; on node3 docker $join`,
-  )
-  await side.reach('three nodes', () => side.sh('docker node ls --format {{.Status}}'), 'Ready; Ready; Ready')
-}
-
 /** After an error, it removes what could disturb the next subject. */
 async function outcomeOf(subject: string, side: Side): Promise<Outcome> {
   await SCENARIOS.get(subject)!.run(side).catch(async (error: Error) => {
@@ -52,65 +41,42 @@ async function outcomeOf(subject: string, side: Side): Promise<Outcome> {
   return { results, errors: [...side.errors] }
 }
 
-async function runSwarm(subjects: readonly string[], keep: (subject: string, outcome: Outcome) => void) {
-  const lab = new Lab({ nodes: 3, daemons: false })
-  const swarm = new LabSwarm(lab)
-  try {
-    await lab.up()
-    await swarm.up(0)
-    const engine = await prepareEngine()
-    const side = new Side(lab, SWARM_SOCKET, engine)
-    await formCluster(side)
-    await side.sh(`docker run --detach --name confined ${BOX}`)
-    const groups = swarm.containerGroups()
-    await side.sh('docker rm --force confined')
-    if (groups.processes === 0 || groups.outside.length > 0) {
-      throw new Error(`the engine's containers are not inside the cgroups of this test: ${JSON.stringify(groups)}`)
-    }
-    for (const subject of subjects) keep(subject, await outcomeOf(subject, new Side(lab, SWARM_SOCKET, engine)))
-  } finally {
-    await lab.down()
-  }
-}
-
 /** With SWARM_RESULTS, a subject runs only if its file has changed since its results were saved. */
 async function swarmOutcomes(): Promise<Record<string, Outcome>> {
   const saved: Record<string, Outcome & { hash: string }> = JSON.parse(SAVED && readOrEmpty(SAVED) || '{}')
   const missing = SUBJECTS
     .filter(subject => saved[subject]?.hash !== SCENARIOS.get(subject)!.hash || saved[subject].errors.length > 0)
   if (missing.length === 0) return saved
-  await runSwarm(missing, (subject, outcome) => {
-    saved[subject] = { ...outcome, hash: SCENARIOS.get(subject)!.hash }
-    if (SAVED) writeFileSync(SAVED, JSON.stringify(saved, null, 1))
+  await onSwarm(async newSide => {
+    for (const subject of missing) {
+      saved[subject] = { ...await outcomeOf(subject, newSide()), hash: SCENARIOS.get(subject)!.hash }
+      if (SAVED) writeFileSync(SAVED, JSON.stringify(saved, null, 1))
+    }
   })
   return saved
 }
 
 t.test('tapmesh behaves as Swarm does', { skip: lacking(NEEDS) }, async t => {
   if (SUBJECTS.length === 0) throw new Error(`SUBJECTS names no subject; specify some of ${ALL.join(',')}`)
-  const [outcomes, engine] = [await swarmOutcomes(), await prepareEngine()]
-  const lab = new Lab({ nodes: 3, peers: 'none', timers: { failureDetectionMultiplier: 3 } })
-  t.teardown(() => lab.down())
-  await lab.up()
-  const newSide = () => new Side(lab, '/run/tapmesh/docker.sock', engine)
-  await formCluster(newSide())
-
+  const outcomes = await swarmOutcomes()
   let checks = 0
-  for (const subject of SUBJECTS) {
-    await t.test(subject, async t => {
-      const [swarm, tapmesh] = [outcomes[subject]!, await outcomeOf(subject, newSide())]
-      const listed = Object.fromEntries(LISTED.filter(([name]) => name.startsWith(`${subject}: `)))
-      const problems = [
-        ...swarm.errors.map(error => `Swarm: ${error}`),
-        ...tapmesh.errors.map(error => `tapmesh: ${error}`),
-        ...problemsOf(swarm.results, tapmesh.results, listed),
-      ]
-      const count = Object.keys(swarm.results).length
-      const title = `${count} checks, of which ${Object.keys(listed).length} differ as listed`
-      t.ok(problems.length === 0, title, { problems, at: null, stack: '' })
-      checks += count
-    })
-  }
+  await onTapmesh(async newSide => {
+    for (const subject of SUBJECTS) {
+      await t.test(subject, async t => {
+        const [swarm, tapmesh] = [outcomes[subject]!, await outcomeOf(subject, newSide())]
+        const listed = Object.fromEntries(LISTED.filter(([name]) => name.startsWith(`${subject}: `)))
+        const problems = [
+          ...swarm.errors.map(error => `Swarm: ${error}`),
+          ...tapmesh.errors.map(error => `tapmesh: ${error}`),
+          ...problemsOf(swarm.results, tapmesh.results, listed),
+        ]
+        const count = Object.keys(swarm.results).length
+        const title = `${count} checks, of which ${Object.keys(listed).length} differ as listed`
+        t.ok(problems.length === 0, title, { problems, at: null, stack: '' })
+        checks += count
+      })
+    }
+  })
   t.same(LISTED.map(([name]) => name).filter(name => !ALL.includes(name.split(': ')[0]!)), [],
     'every listed check has a subject')
   if (SUBJECTS.length === ALL.length) t.ok(checks >= CHECKS_MIN, `${checks} checks, of which ${LISTED.length} differ`)
