@@ -4,7 +4,6 @@ peer.py serve NAME PORT                   answer TCP and UDP, for IPv4 and IPv6
 peer.py ask HOST PORT SECONDS KIND...     print who answered, on which interface, and whom that server saw
 peer.py layout NETWORK=SUBNET...          print the interfaces, the routes and the address of the hostname, as JSON
 """
-import errno
 import ipaddress
 import json
 import re
@@ -16,6 +15,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 GROUP = '239.1.1.1'
+# The subject "overlays" compares the routes for multicast and broadcast, once for all layouts.
+OMITTED_ROUTES = ('fe80::/64', '224.0.0.0/4', '255.255.255.255')
 IP_PKTINFO = 8  # linux/in.h
 LARGE_BYTES = 4000
 ATTEMPT_SECONDS = 2
@@ -37,7 +38,7 @@ def interfaces():
 
 
 def routes():
-    return [route for family in ('-4', '-6') for route in ip(family, 'route') if route['dst'] != 'fe80::/64']
+    return [route for family in ('-4', '-6') for route in ip(family, 'route') if route['dst'] not in OMITTED_ROUTES]
 
 
 def gateways():
@@ -126,10 +127,9 @@ def attempt(host, port, kind):
         return (True, describe(json.loads(reply))) if reply else (False, 'closed')
     except socket.gaierror:
         return False, 'unknown name'
-    except TimeoutError:
-        return False, 'no reply'
     except OSError as error:
-        return False, errno.errorcode[error.errno]
+        # ICMP errors are rate-limited, so only TCP's reset is distinguished from silence.
+        return False, 'refused' if kind == 'tcp' and isinstance(error, ConnectionRefusedError) else 'no reply'
 
 
 def ask(host, port, seconds, *kinds):
@@ -139,11 +139,12 @@ def ask(host, port, seconds, *kinds):
         while True:
             answered, result = attempt(host, port, kind)
             if answered or time.monotonic() > deadline:
-                return result
+                return answered, result
             time.sleep(0.1)
 
-    results = list(ThreadPoolExecutor().map(persist, kinds))
-    print(results[0] if len(set(results)) == 1 else ', '.join(map(': '.join, zip(kinds, results))))
+    answered, results = zip(*ThreadPoolExecutor().map(persist, kinds))
+    is_uniform = len(set(results)) == 1 or not any(answered)
+    print(results[0] if is_uniform else ', '.join(map(': '.join, zip(kinds, results))))
 
 
 def layout(*networks):

@@ -20,6 +20,9 @@ export const scenario = withTraffic(async (traffic, side) => {
   await traffic.layout('container', 'single')
   await traffic.layout('internal overlay', 'db')
   side.check('MTU', await traffic.exec('near', 'cat', '/sys/class/net/eth0/mtu', '/sys/class/net/eth1/mtu'))
+  await side.probe('single', {
+    'routes for multicast and broadcast': `ip route | awk '/^2[25][45]\\./ { print $1, $3 }'`,
+  })
   await traffic.reaches({
     'task on another node': ['near', 'far', 7000, EVERY_KIND],
     'task on the same node': ['single', 'tasks.near', 7000, EVERY_KIND],
@@ -40,6 +43,6 @@ export const scenario = withTraffic(async (traffic, side) => {
     'to another overlay': ['apart', near],
     'between egress interfaces': ['apart', await traffic.address('near', 'default')],
     'from an internal overlay to the LAN': ['db', CLIENT],
-    'from the host to the overlay': ['node1', near, 7000, ['tcp']],
+    'from the host to the overlay': ['node1', near],
   })
 })
