@@ -1,8 +1,9 @@
-// The images of the scenarios, as one archive that both sides load.
+// The images that both sides load.
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { makeRootfs } from '../harness/images.ts'
 import type { Lab } from '../harness/lab.ts'
+import type { Side } from './side.ts'
 
 /** A web server that stops at once. */
 export const BOX = 'localhost/box:1'
@@ -49,4 +50,19 @@ export async function writeImages(lab: Lab): Promise<string> {
   writeFileSync(`${directory}/manifest.json`, JSON.stringify(manifest))
   await lab.sh('client', `cd ${DIRECTORY}; tar -cf images.tar *.json layer.tar`)
   return `${directory}/images.tar`
+}
+
+/** Gives every node the image of servers/: the users and directories that servers expect, for a mounted /usr. */
+export async function importServerImage(side: Side): Promise<void> {
+  const root = `${DIRECTORY}/server`
+  await makeRootfs(side.lab, 'client', root)
+  await side.lab.sh('client',
+    `cd ${root}; mkdir -p etc www run var/{empty,cache/samba,log/samba,lib/{nginx,samba/private}}
+    mkdir -m 1777 tmp; ln -s usr/{lib,lib64,sbin} .; ln -s /run var/run; ln -s /usr/bin/bash bin
+    printf '%s\\n' root:x:0:0::/:/bin/sh ftp:x:21:21::/www:/bin/sh nobody:x:65534:65534::/:/bin/sh >etc/passwd
+    printf '%s\\n' root:x:0: ftp:x:21: nogroup:x:65534: >etc/group
+    echo page >www/index.html; tar -cf ../server.tar .`)
+  await side.sh(`for node in ${side.lab.nodes.join(' ')}; do
+    on $node docker import --change 'ENV PATH=/usr/sbin:/usr/bin:/bin' --change 'STOPSIGNAL SIGKILL' \
+      ${side.lab.path('client', `${root}.tar`)} localhost/server:1; done`)
 }
