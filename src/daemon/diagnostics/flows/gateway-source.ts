@@ -5,12 +5,15 @@
 import { messageOf } from '../../../base/errors.ts'
 import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { putLast } from '../../../base/lru.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
 import { areConntrackEventsOff } from '../../../kernel/device/sysctl.ts'
 import type { TrackedConnection } from '../../../kernel/firewall/conntrack-message.ts'
 import { type ConntrackWatch, watchConntrack } from '../../../kernel/firewall/conntrack-watch.ts'
+import { addressesOnHost } from '../../network/networks/plugs.ts'
 import type { LoggedAttempt } from '../../network/policy/gateway-log.ts'
 import type { NetworkRecord } from '../../store/state.ts'
+import type { KnownEnd } from './address-book.ts'
 import { type End, protocolName, type Sighting } from './ends.ts'
 import { NODE_FLOWS_MAX, UNANSWERED_MS } from './limits.ts'
 import type { SourceParts } from './source.ts'
@@ -51,8 +54,11 @@ export class GatewaySource {
   /** When each of the two started. */
   #listedWallMs = 0
   #listingWallMs: number | null = null
-  /** The connections that started during the first listing, and so are already counted. */
-  readonly #earlyIds = new Set<number>()
+  /**
+   * Until the second listing ends, the connections that the first one takes for older than the collection, and with null
+   * those that an event has counted. The event of a new connection can come before or after its entry.
+   */
+  #early: Map<number, Listed | null> | null = new Map()
   #nextListMs = 0
 
   constructor(parts: SourceParts) {
@@ -68,7 +74,7 @@ export class GatewaySource {
     this.#stopWatching = parts.state.tasks.watch((_, task) => {
       if (task === undefined) return
       this.#use(watch => {
-        for (const address of parts.book.hostAddressesOf(task)) watch.include(address)
+        for (const address of addressesOnHost(parts.state, task)) watch.include(address)
       })
     })
   }
@@ -127,7 +133,9 @@ export class GatewaySource {
     for (const connection of connections) {
       const { change, hasReply, id } = connection
       if (change === 'new') {
-        if (this.#listed === null && this.#earlyIds.size < EARLY_IDS_MAX) this.#earlyIds.add(id)
+        const listed = this.#early?.get(id)
+        if (listed != null) listed.uncounted -= 1
+        this.#noteEarly(id, null)
         const edge = edgeOf(connection)
         const key = `${keyOf(edge)} ${edge.originalPort}`
         let tally = tallies.get(key)
@@ -190,7 +198,10 @@ export class GatewaySource {
       const key = `${keyOf(edge)} ${hasReply}`
       const listed = this.#listing.get(key) ?? { edge, hasReply, expiryMs: 0, uncounted: 0 }
       listed.expiryMs = Math.max(listed.expiryMs, nowMs + timeoutSeconds * 1000)
-      if (this.#listed === null && connection.isOpen && !this.#earlyIds.has(connection.id)) listed.uncounted += 1
+      if (this.#listed === null && connection.isOpen && !this.#early!.has(connection.id)) {
+        listed.uncounted += 1
+        this.#noteEarly(connection.id, listed)
+      }
       if (this.#listing.size < (hasReply ? 2 : 1) * NODE_FLOWS_MAX) this.#listing.set(key, listed)
     }
     if (!isComplete) return
@@ -209,12 +220,16 @@ export class GatewaySource {
       if (before.uncounted > 0) flows.add(sighting, before.uncounted, this.#listedWallMs)
       else flows.touch(sighting, this.#listedWallMs)
     }
+    if (this.#listed !== null) this.#early = null
     this.#listed = this.#listing
     this.#listedWallMs = this.#listingWallMs
     this.#listing = new Map()
     this.#listingWallMs = null
-    this.#earlyIds.clear()
     this.#nextListMs = nowMs + LIST_PAUSE_MS
+  }
+
+  #noteEarly(id: number, listed: Listed | null): void {
+    if (this.#early !== null && this.#early.size < EARLY_IDS_MAX) this.#early.set(id, listed)
   }
 
   /** null: no local task takes part, or the packet workers see the connection too. */
@@ -233,7 +248,7 @@ export class GatewaySource {
       && [source, destination].some(end => end !== from && end !== to && !(end.view.kind === 'node' && isLocal(end)))
     const isBalanced = to === undefined && isLocal(destination)
       && book.published(protocol, edge.destination, port ?? 0) !== undefined
-    if (denied === undefined && (isTunneled || isBalanced)) return null
+    if (denied === undefined && (isTunneled || isBalanced || this.#isHostAccess(edge, from, to))) return null
     const direction = denied ?? this.#audited.get(keyOf(edge)) ?? 'egress'
     const selected = direction === 'egress' ? source : destination
     const isAudited = denied === undefined && this.#audited.has(keyOf(edge))
@@ -253,6 +268,18 @@ export class GatewaySource {
       direction: isMarked ? direction : null,
       policies: isMarked ? policiesOf(selected, direction) : [],
     }
+  }
+
+  /** Whether it passes through the host's own endpoint in an exposed bridge network. */
+  #isHostAccess({ destination, originalPort, protocol }: Edge, from: KnownEnd | undefined,
+    to: KnownEnd | undefined): boolean {
+    const { exposures, networks, tasks } = this.#parts.state
+    const task = tasks.get((to ?? from)!.owner.taskId)
+    const id = task?.wayOut?.bridge ?? ''
+    const exposure = exposures.get(id)
+    if (exposure === undefined) return false
+    if (to === undefined) return [exposure.address, ipv6Of(networks.get(id)!, exposure.address)].includes(destination)
+    return task!.boundPorts?.some(one => one.protocol === protocol && one.published === originalPort) !== true
   }
 
   #named(end: End, taskId: string): End {
