@@ -17,6 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 GROUP = '239.1.1.1'
 # The subject "overlays" compares the routes for multicast and broadcast, once for all layouts.
 OMITTED_ROUTES = ('fe80::/64', '224.0.0.0/4', '255.255.255.255')
+# The addresses of the lab's hosts and routers are equal on both sides.
+HOST_PREFIXES = ('192.168.56.', '198.51.100.')
 IP_PKTINFO = 8  # linux/in.h
 LARGE_BYTES = 4000
 ATTEMPT_SECONDS = 2
@@ -82,8 +84,8 @@ def serve(name, port):
     udp4 = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp4.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
     udp4.bind(('', int(port)))
-    for _, address in addresses():
-        if address.version == 4:
+    for name, address in addresses():
+        if name == 'eth0' and address.version == 4:
             udp4.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton(GROUP) + address.ip.packed)
     udp6 = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     udp6.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
@@ -118,6 +120,8 @@ def describe(seen):
         peer = f"the client's {own[peer]}"
     elif peer in gateways():
         peer = "the client's gateway"
+    elif not peer.startswith(HOST_PREFIXES):
+        peer = 'another address'
     return f"{seen['name']} sees {peer} on {seen['at']}"
 
 

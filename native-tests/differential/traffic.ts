@@ -98,8 +98,8 @@ export class Traffic {
   /** Checks the interfaces, the routes and the address of the hostname. */
   async layout(name: string, container: string): Promise<void> {
     const networks = await this.#side.get<any[]>('networks', this.#containers.get(container)!.node)
-    // peer.py calls every other subnet "egress". In tapmesh, these two are one network.
-    const subnets = networks.filter(({ Name }) => !['bridge', 'docker_gwbridge'].includes(Name))
+    // peer.py calls every other subnet "egress". In tapmesh, the default bridge and the gateway bridge are one.
+    const subnets = networks.filter(({ Name }) => !['bridge', 'docker_gwbridge', 'tapmesh_gwbridge'].includes(Name))
       .flatMap(({ Name, IPAM }) => (IPAM.Config ?? []).map(({ Subnet }: any) => `${Name}=${Subnet}`))
     const layout = JSON.parse(await this.exec(container, ...PEER, 'layout', ...subnets))
     for (const [part, value] of Object.entries(layout)) this.#side.check(`${name}, ${part}`, value)

@@ -12,6 +12,8 @@ export const scenario = withTraffic(async (traffic, side) => {
   await traffic.serveOnHosts('client')
   for (const network of ['backend', 'early', 'late']) await traffic.run(`on-${network}`, `--network ${network}`)
   await traffic.run('on-across', '--network across', { node: 'node2' })
+  // Docker sometimes fails to start a container with several networks if the node does not have the overlay yet.
+  await traffic.run('keeper', '--network across')
 
   async function observe(name: string, container: string, port: number, networks: readonly string[]): Promise<void> {
     await traffic.layout(name, container)
