@@ -105,12 +105,12 @@ export class Traffic {
     for (const [part, value] of Object.entries(layout)) this.#side.check(`${name}, ${part}`, value)
   }
 
-  /** Checks paths that carry traffic in Docker. Each client tries again until it has a reply. */
+  /** Checks paths that carry traffic on at least one side. Each client tries again until it has a reply. */
   async reaches(paths: Readonly<Record<string, Path>>): Promise<void> {
     await this.#check(paths, PATIENCE_SECONDS)
   }
 
-  /** Checks how paths fail that carry no traffic in Docker. Call it after `reaches` has shown that both ends work. */
+  /** Checks how paths fail that carry no traffic on either side. Call it after `reaches` has shown that both ends work. */
   async misses(paths: Readonly<Record<string, Path>>): Promise<void> {
     await this.#check(paths, 0)
   }

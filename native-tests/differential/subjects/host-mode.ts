@@ -4,7 +4,6 @@ import { CLIENT, EVERY_KIND, NODE1, NODE2, publishOnHost, VIA_HOST, withTraffic 
 const SERVICES = [
   { title: 'only host-mode ports', name: 'lone', port: 8051, options: '' },
   { title: 'with an overlay', name: 'linked', port: 8052, options: '--network front' },
-  { title: 'with an ingress port', name: 'mixed', port: 8053, options: '-p 8054:7000' },
 ]
 
 export const scenario = withTraffic(async traffic => {
@@ -32,9 +31,13 @@ export const scenario = withTraffic(async traffic => {
     })
     await traffic.misses({ [`${title}, through another node`]: ['client', NODE2, port] })
   }
+  await traffic.createService('mixed', `-p 8054:7000 ${publishOnHost(8053)}`)
+  await traffic.layout('with an ingress port', 'mixed')
   await traffic.reaches({
+    'with an ingress port, from the LAN': ['client', NODE1, 8053, EVERY_KIND],
     'with an overlay, from that overlay': ['far', 'tasks.linked'],
     'between tasks without a network': ['portless', await traffic.address('lone', 'default')],
   })
-  await traffic.misses({ 'with an internal overlay, from the LAN': ['client', NODE1, 8055] })
+  // tapmesh serves this port, so the client must be patient.
+  await traffic.reaches({ 'with an internal overlay, from the LAN': ['client', NODE1, 8055] })
 })
