@@ -84,8 +84,8 @@ def serve(name, port):
     udp4 = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp4.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
     udp4.bind(('', int(port)))
-    for name, address in addresses():
-        if name == 'eth0' and address.version == 4:
+    for device, address in addresses():
+        if device == 'eth0' and address.version == 4:
             udp4.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton(GROUP) + address.ip.packed)
     udp6 = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     udp6.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)

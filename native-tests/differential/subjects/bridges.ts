@@ -15,7 +15,7 @@ export const scenario = withTraffic(async (traffic, side) => {
   await traffic.run('stranger', '--network other')
   await traffic.run('db', '--network closed')
   await traffic.run('db2', '--network closed')
-  // On its port, only this server answers a broadcast.
+  // On its port, only this server responds to a broadcast.
   await traffic.run('beacon', '--network app', { port: 7001 })
   const [plain, web, stranger, db] = await Promise.all([traffic.address('plain'), traffic.address('web'),
     traffic.address('stranger'), traffic.address('db')])
