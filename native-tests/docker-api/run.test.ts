@@ -63,6 +63,15 @@ lab.test('published ports are reachable from other hosts, the node and other con
   for (const name of ['all', 'web']) t.equal(await sh(`docker exec ${name} wget -qO- ${ADDRESS}:8080`), 'run')
 })
 
+lab.test('a container that starts in an internal network publishes its ports when it gets egress', async t => {
+  await sh(`docker network create --internal inner; docker network create outer
+    docker run -d --name late --network inner --stop-timeout 0 -p 8089:80 box:1`)
+  t.equal(await page('client', `${ADDRESS}:8089`), '')
+  await sh('docker network connect outer late')
+  await until('the port', async () => await page('client', `${ADDRESS}:8089`) === 'run\n')
+  await sh('docker rm -f late; docker network rm inner outer')
+})
+
 lab.test('a client that is bound to an interface reaches a port, and its MSS fits its route', async t => {
   for (const [device, address] of [['eth1', `${ADDRESS}:8080`], ['lo', '127.0.0.1:8081']]) {
     t.equal(await lab.out(NODE, 'curl', '-sS', '-m', '20', '--interface', `if!${device}`, address), 'run\n', device)
@@ -74,12 +83,12 @@ lab.test('a client that is bound to an interface reaches a port, and its MSS fit
   await sh('ip route del 192.168.56.1 dev eth1')
 })
 
-lab.test("a bridge network's MTU limits its container's egress interface too", async t => {
+lab.test("a bridge network's MTU is not limited by the tunnel", async t => {
   const mtus = (mtu: number) => sh(`docker network create -o com.docker.network.driver.mtu=${mtu} sized >/dev/null
-    docker run --rm --network sized box:1 cat /sys/class/net/eth0/mtu /sys/class/net/eth1/mtu
+    docker run --rm --network sized box:1 cat /sys/class/net/eth0/mtu
     docker network rm sized >/dev/null`)
-  t.equal(await mtus(1300), '1300\n1300')
-  t.equal(await mtus(1480), '1450\n1480')
+  t.equal(await mtus(1300), '1300')
+  t.equal(await mtus(1480), '1480')
   t.match(await docker('network', 'create', '-o', 'com.docker.network.bridge.enable_icc=false', 'docker_gwbridge'),
     { code: 1, stderr: /set egress\.mtu or egress\.subnet/ })
 })
