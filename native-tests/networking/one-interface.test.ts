@@ -60,7 +60,7 @@ lab.test("a bridge container's only interface has its address, its default route
   await sh(`docker network create --subnet 172.30.0.0/24 app
     docker network create --subnet 172.30.1.0/24 --ipv6 --subnet fd30:1::/64 dual
     docker network create --subnet 172.30.2.0/24 other
-    docker network create -d overlay --attachable --ipv6 wire`)
+    docker network create -d overlay --attachable --ipv6 --subnet 10.30.0.0/24 wire`)
   await serve('a', '--network app --ip 172.30.0.10 -p 8080:80 -p 8080:80/udp -p 6900:69/udp')
   await serve('b', '--network app --ip 172.30.0.11')
   await serve('c', '--network other --ip 172.30.2.10')
@@ -84,6 +84,25 @@ lab.test("a bridge container's only interface has its address, its default route
   t.match(await sh('tapmesh trace --what-if "tcp client > node1:8080"'), 'to port 80 of container a')
 })
 
+lab.test('the host has the gateway address of a network without containers', async t => {
+  await sh('docker network create --subnet 172.30.3.0/24 idle')
+  t.match(await sh('ip address'), '172.30.3.1/32')
+  await serve('bound', '--network idle --ip 172.30.3.10 -p 172.30.3.1:8083:80')
+  await untilReply('172.30.3.10 172.30.3.1', 'node1', 'tcp', '172.30.3.1', 8083)
+  await sh('docker rm -f bound; docker network rm idle')
+})
+
+lab.test('a segment that belongs to no connection does not leave with the address of the container', async t => {
+  const a = await placeOf('a')
+  await lab.sh('client', `nft 'table ip leaks { chain in { type filter hook prerouting priority raw;
+    ip saddr 172.30.0.10 counter; }; }'`)
+  await lab.out(a, 'python3', '-c', `import socket, struct
+fin = struct.pack('!HHIIBBHHH', 40000, 80, 1, 1, 0x50, 0x11, 100, 0, 0)
+socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP).sendto(fin, ('${CLIENT}', 0))`)
+  t.equal(await ask(a, 'tcp', CLIENT), `${CLIENT} ${NODE}`)
+  t.match(await lab.sh('client', 'nft list table ip leaks'), 'packets 0 ')
+})
+
 lab.test('egress and ports work without the daemon, and a broken interface is repaired', async t => {
   const [a, b] = await Promise.all(['a', 'b'].map(placeOf))
   await lab.daemon('node1', 'kill')
@@ -98,6 +117,16 @@ lab.test('egress and ports work without the daemon, and a broken interface is re
     await untilReply(`172.30.0.10 ${CLIENT}`, 'client', 'tcp', NODE, 8080)
   }
   t.same(await layoutOf(a), A)
+})
+
+lab.test('the default routes of a container with NET_ADMIN follow the MTU of the host', async () => {
+  await serve('admin', '--network dual --cap-add NET_ADMIN')
+  const admin = await placeOf('admin')
+  await sh('ip link set eth0 mtu 1400')
+  await until('it is lowered', async () => (await lab.sh(admin, 'ip route show default')).includes('mtu 1400'))
+  await sh('ip link set eth0 mtu 1500')
+  await until('it is raised', async () => !(await lab.sh(admin, 'ip route show default')).includes('mtu'))
+  await sh('docker rm -f admin')
 })
 
 lab.test('policies and flows cover both kinds of traffic', async t => {
@@ -197,6 +226,14 @@ lab.test('beside an overlay network it arrives on eth1, also over IPv6', async t
   t.match(await layoutOf(where), [/^eth0 10\./, `eth1 ${address}/16`, 'default via 172.18.0.1 dev eth1'])
   await untilReply(`${address6} ${CLIENT6}`, 'client', 'tcp', NODE6, 8092)
   t.match(await lab.run('node1', 'tapmesh', 'doctor'), { code: 0 })
+})
+
+lab.test('a client whose address is in the subnet of an overlay network of the task gets replies', async () => {
+  const { address } = await serviceOnNode('overlap', '--network wire -p mode=host,published=8094,target=80', '0.0.0.0')
+  await lab.sh('client', `ip address add 10.30.0.77/32 dev lo; ip route add ${NODE} dev eth1 src 10.30.0.77`)
+  await sh(`ip route add 10.30.0.77 via ${CLIENT}`)
+  await untilReply(`${address} 10.30.0.77`, 'client', 'tcp', NODE, 8094)
+  await lab.sh('client', 'ip address del 10.30.0.77/32 dev lo')
 })
 
 lab.test('while the cluster is held for a downgrade, new tasks have the interfaces of 0.4.0', async t => {

@@ -1,6 +1,6 @@
 // The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
 import type { Family } from '../../../base/ip.ts'
-import { HOST_END_PREFIX, INGRESS_DEVICE } from '../host/names.ts'
+import { HOST_END_PREFIX, INGRESS_DEVICE, OVERLAY_PREFIXES } from '../host/names.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
   ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, jump, MASQUERADE, masqueradeFromOtherPort, match,
@@ -11,6 +11,7 @@ export const OWN_TABLE = 'tapmesh'
 export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
 const IS_SYN = match('!=', { '&': [field('flags', 'tcp'), 'syn'] }, 0)
+const IS_INVALID = match('in', { ct: { key: 'state' } }, 'invalid')
 const ROUTE_MSS = { rt: { key: 'mtu' } }
 /** To what fits the routes to both the source and the destination. The kernel never raises it. */
 const CLAMP_MSS = { mangle: { key: { 'tcp option': { name: 'maxseg', field: 'size' } }, value: ROUTE_MSS } }
@@ -50,10 +51,13 @@ export function egressRules(
   // Host access and routed pods use the addresses of a bridge network too.
   const egressTests = [[table.address('saddr', '==', subnet)], ...bridges.length === 0 ? [] : [[fromTask]]]
     .map(tests => [...tests, ...otherDevice('oifname', [ours])])
+  // kube-proxy must translate a pod's packets for a Service on that port. cluster-ports/rules.ts drops those that leave.
+  const isNotFromPod = otherDevice('iifname', OVERLAY_PREFIXES.map(prefix => `${prefix}*`))
   return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
-      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort), { notrack: null }),
+      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), tunnelPort),
+        ...hook === 'prerouting' ? isNotFromPod : [], { notrack: null }),
     ]),
     // This includes packets for the host, such as router advertisements.
     ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, spoofingTest(senders)].map(test =>
@@ -69,8 +73,9 @@ export function egressRules(
     ...portRules,
     table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
     ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
-    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
-    ...bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
+    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT),
+      table.rule('forward', 'drop packets that NAT would skip', fromTask, IS_INVALID, COUNTED, DROP)] : [],
+    ...!isUsed || bridges.length === 0 ? [] : [table.rule('forward', 'allow mapped ports', toTask, table.address('daddr', '==', ...bridges),
       match('in', { ct: { key: 'status' } }, 'dnat'), ACCEPT)],
     table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
     ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT), ...egressTests.flatMap(isEgress => [
