@@ -177,21 +177,6 @@ lab.test('a pod reaches a translated address on the tunnel port, unless it leads
       t.same(await reached(name, 'node1/front', packets, expected), expected, `${name} at ${to}`)
     }
   }
-  await client.exposeNetwork('translated', { pods: true })
-  await lab.out('node1', 'nft', `table ip services {
-    chain in { ${
-      Object.values(targets).map((to, n) => `udp dport ${NODE_PORT + n} dnat to ${to}:${TUNNEL}
-      udp dport ${NODE_PORT + 10 + n} dnat to ${to}:${HARMLESS}`).join('\n')
-    }
-    }
-    chain out { type nat hook postrouting priority 100; ct status dnat masquerade; }; }`)
-  await until('the rule',
-    async () => (await lab.sh('node1', 'nft list table ip tapmesh_host')).includes('lead to the tunnel'))
-  for (const [n, name] of Object.keys(targets).slice(0, -1).entries()) {
-    const expected = name === 'node1/back' ? [HARMLESS, TUNNEL] : [HARMLESS]
-    const packets = [n, 10 + n].map(offset => `udp,0,${IPV4.ofNode('node1')},${NODE_PORT + offset}`)
-    t.same(await reached(name, 'client', packets, expected), expected, `${name} behind a node port`)
-  }
   await lab.out('node1', 'nft', 'delete', 'table', 'ip', 'services')
   await lab.tapmesh('node1', 'rm', '-f', 'front', 'back')
 })
@@ -236,4 +221,26 @@ lab.test("a node's own outgoing packets pass a bridge", async t => {
     ip route add ${IPV4.ofNode('node2')} dev near src ${IPV4.ofNode('node1')}`)
   await lab.out('node1/beyond', 'nft', WITNESS)
   t.same(await reached('node1/beyond', 'node1', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS, TUNNEL, GOSSIP])
+})
+
+lab.test('a node port leads to the tunnel port of a pod, but not of a node', async t => {
+  const client = lab.client('node1')
+  await client.exposeNetwork('translated', { pods: true })
+  await client.runTask({ name: 'back', netns: '/run/netns/back', routed: true,
+    networks: [{ network: 'translated', address: '10.245.1.2' }] })
+  const targets = { 'node1/back': '10.245.1.2', node1: IPV4.ofNode('node1'), node2: IPV4.ofNode('node2') }
+  const rules = Object.values(targets).flatMap((to, n) =>
+    [TUNNEL, HARMLESS].map((port, i) => `udp dport ${NODE_PORT + 2 * n + i} dnat to ${to}:${port}`)
+  )
+  await lab.out('node1', 'sysctl', '-q', 'net.ipv4.ip_forward=1')
+  await lab.out('node1', 'nft', `table ip services {
+    chain in { type nat hook prerouting priority -100; ${rules.join('; ')}; }
+    chain out { type nat hook postrouting priority 100; ct status dnat masquerade; }; }`)
+  await until('the rule',
+    async () => (await lab.sh('node1', 'nft list table ip tapmesh_host')).includes('lead to the tunnel'))
+  for (const [n, name] of Object.keys(targets).entries()) {
+    const expected = name === 'node1/back' ? [HARMLESS, TUNNEL] : [HARMLESS]
+    const packets = [0, 1].map(i => `udp,0,${IPV4.ofNode('node1')},${NODE_PORT + 2 * n + i}`)
+    t.same(await reached(name, 'client', packets, expected), expected, name)
+  }
 })

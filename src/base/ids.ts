@@ -6,8 +6,10 @@ import { similarName } from './similar-name.ts'
 
 export const HOSTNAME_DIGITS = 12
 
-export function makeTaskId(): string {
-  return randomBytes(32).toString('hex')
+/** Its first digits become a hostname, which resolvers would take for an address if it had no letter. */
+export function makeTaskId(random: (count: number) => Buffer = randomBytes): string {
+  const id = random(32).toString('hex')
+  return /[a-f]/.test(id.slice(0, HOSTNAME_DIGITS)) ? id : makeTaskId(random)
 }
 
 export function makeObjectId(): string {
