@@ -213,16 +213,6 @@ lab.test('a container that another engine masquerades reaches no cluster port of
   t.same(await reached('node2', 'node1/foreign', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS])
 })
 
-lab.test("a node's own outgoing packets pass a bridge", async t => {
-  await lab.sh('node1', `ip netns add tm-beyond; ip link add name lan up type bridge nf_call_iptables 1
-    ip link add name near up type veth peer name near-port; ip link set dev near-port up master lan
-    ip link add name far-port up master lan type veth peer name eth0 netns tm-beyond
-    ip -n tm-beyond address add ${IPV4.ofNode('node2')}/24 dev eth0; ip -n tm-beyond link set dev eth0 up
-    ip route add ${IPV4.ofNode('node2')} dev near src ${IPV4.ofNode('node1')}`)
-  await lab.out('node1/beyond', 'nft', WITNESS)
-  t.same(await reached('node1/beyond', 'node1', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS, TUNNEL, GOSSIP])
-})
-
 lab.test('a node port leads to the tunnel port of a pod, but not of a node', async t => {
   const client = lab.client('node1')
   await client.exposeNetwork('translated', { pods: true })
@@ -243,4 +233,15 @@ lab.test('a node port leads to the tunnel port of a pod, but not of a node', asy
     const packets = [0, 1].map(i => `udp,0,${IPV4.ofNode('node1')},${NODE_PORT + 2 * n + i}`)
     t.same(await reached(name, 'client', packets, expected), expected, name)
   }
+})
+
+// It cuts node1 off from node2.
+lab.test("a node's own outgoing packets pass a bridge", async t => {
+  await lab.sh('node1', `ip netns add tm-beyond; ip link add name lan up type bridge nf_call_iptables 1
+    ip link add name near up type veth peer name near-port; ip link set dev near-port up master lan
+    ip link add name far-port up master lan type veth peer name eth0 netns tm-beyond
+    ip -n tm-beyond address add ${IPV4.ofNode('node2')}/24 dev eth0; ip -n tm-beyond link set dev eth0 up
+    ip route add ${IPV4.ofNode('node2')} dev near src ${IPV4.ofNode('node1')}`)
+  await lab.out('node1/beyond', 'nft', WITNESS)
+  t.same(await reached('node1/beyond', 'node1', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS, TUNNEL, GOSSIP])
 })
