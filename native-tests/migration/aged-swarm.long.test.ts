@@ -16,7 +16,7 @@ const SEEDS = Number(process.env['MIGRATION_SEEDS'] ?? (process.env['MIGRATION_S
 const REFUSALS_MAX = 3
 
 const lab = useLab({ nodes: NODES.length, daemons: false,
-  needs: { ...SWARM_NEEDS, tools: [...SWARM_NEEDS.tools!, 'crun', 'flock', 'podman'] } })
+  needs: { ...SWARM_NEEDS, tools: [...SWARM_NEEDS.tools!, 'busybox', 'crun', 'flock', 'podman'] } })
 const aged = new AgedSwarm(lab)
 const { evidence } = aged
 t.teardown(() => evidence.close())

@@ -139,9 +139,8 @@ function drawChanges({ oneIn, oneOf }: Dice, service: Service): (string[] | null
   const scale = (count: number): string[] => ['scale', '--detach', `${name}=${replicas = count}`]
   // One task at a time, with a delay in which its failure is noticed.
   const fail = (action: string): string[] =>
-    update('--env-add', 'BROKEN=1', '--update-failure-action', action, '--update-parallelism', '1', '--update-delay',
-      '2s',
-      '--update-monitor', '10s', '--restart-delay', '5s', ...oneIn(2) ? ['--restart-max-attempts', '1'] : [])
+    update('--env-add=BROKEN=1', `--update-failure-action=${action}`, '--update-parallelism=1', '--update-delay=1s',
+      '--update-monitor=10s', '--restart-delay=3s', ...oneIn(2) ? ['--restart-max-attempts=1'] : [])
   const upgrade = (): string[] =>
     home === null && oneIn(2) ? update('--image', IMAGES[1]!) : update('--env-add', `VERSION=${changes.length + 2}`)
 
@@ -150,7 +149,9 @@ function drawChanges({ oneIn, oneOf }: Dice, service: Service): (string[] | null
     if (isLast && home !== null && !oneIn(3)) return [...changes, update('--constraint-rm', `node.hostname==${home}`)]
     if (isLast && home === null && mode === 'replicated' && port?.mode === 'host' && oneIn(3))
       return [...changes, scale(REPLICAS_MAX)]
-    const kind = oneOf('none', 'upgrade', 'undo', ...replicas > 0 ? ['pause', 'revert'] : [],
+    // A failed update is the slowest step.
+    const mayFail = replicas > 0 && !changes.flat().includes('--env-add=BROKEN=1')
+    const kind = oneOf('none', 'upgrade', 'undo', ...mayFail ? ['pause', 'revert'] : [],
       ...mode === 'replicated' ? ['scale', 'scale', 'shrink', 'zero'] : [],
       ...data?.type === 'volume' && !data.source.includes(SLOT) ? ['options', 'options'] : [])
     if (kind === 'pause') return [...changes, fail('pause'), ...!isLast && oneIn(3) ? [rollback] : []]
@@ -184,8 +185,9 @@ const mountOption = (data: Data): string =>
 
 export const lockOf = ({ source }: Data): string => source.replace('/', '-')
 
-function environmentOf({ data, life }: Service): string[] {
+function environmentOf({ data, life, port }: Service): string[] {
   return ['TASK={{.Task.Name}}', 'NODE={{.Node.ID}}', 'VERSION=1', ...life === 'once' ? ['ONCE=1'] : [],
+    ...port === null ? [] : ['PORT=80'],
     ...data === null ? [] : [`DATA=${lockOf(data)}`, `LOCK=${data.source.includes(SLOT) ? '--exclusive' : '--shared'}`]]
 }
 
@@ -204,7 +206,8 @@ export function createCommand(service: Service, evidence: string): string[] {
     ...(mode.endsWith('job') ? [] : ['update', 'rollback'])
       .map(kind => [`--${kind}-parallelism`, '0', `--${kind}-monitor`, SOON]),
     ...environmentOf(service).map(entry => ['--env', entry]),
-    ['--mount', 'type=bind,source=/usr,target=/usr,ro', '--mount', `type=bind,source=${evidence},target=/evidence,ro`],
+    // `docker service update` sorts the mounts, which replaces the tasks if they had another order.
+    ['--mount', `type=bind,source=${evidence},target=/evidence,ro`, '--mount', 'type=bind,source=/usr,target=/usr,ro'],
     data === null ? [] : ['--mount', mountOption(data)],
     port === null ? [] : ['--publish', Object.entries({ ...port, target: 80 }).map(entry => entry.join('=')).join()],
     home === null ? [] : ['--constraint', `node.hostname==${home}`],
@@ -222,7 +225,7 @@ export function stackFile(service: Service, evidence: string): string {
     command: COMMAND,
     environment: environmentOf(service),
     stop_grace_period: GRACE,
-    volumes: ['/usr:/usr:ro', `${evidence}:/evidence:ro`,
+    volumes: [`${evidence}:/evidence:ro`, '/usr:/usr:ro',
       ...data === null ? [] : [{ type: data.type, source: isVolume ? 'data' : sourceOf(data), target: '/data' }]],
     ports: port === null ? [] : [{ ...port, target: 80 }],
     deploy: { mode, ...mode === 'replicated' && { replicas }, restart_policy: { condition: restart, delay: SOON },

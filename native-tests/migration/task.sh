@@ -34,6 +34,8 @@ if [ -n "${DATA:-}" ]; then
   if flock -n "$LOCK" 8 && flock -n 9; then flock -u 9; else report conflict; fi
 fi
 report start
+# tapmesh counts a task as ready once its published port accepts connections.
+[ -z "${PORT:-}" ] || busybox httpd -f -p "$PORT" -h /data 7<&- 8<&- 9<&- &
 while [ -z "$ending" ]; do
   sleep 5 7<&- 8<&- 9<&- &
   wait $! || true
