@@ -23,6 +23,8 @@ export type Service = Readonly<{
   /** `source` is the name of a volume, or a path below HOST_DIRECTORY. `device` is one of DEVICES. */
   data: Readonly<{ type: 'volume' | 'bind'; source: string; device?: string }> | null
   port: Readonly<{ mode: 'ingress' | 'host'; published?: number }> | null
+  /** The services of a network move together. */
+  network: string | null
   image: string
   /** The only node that has its image. */
   home: string | null
@@ -48,11 +50,13 @@ export function drawHistory(seed: number): History {
   const dice: Dice = { oneOf: (...choices) => choices[pick(random, choices.length)]!,
     oneIn: count => pick(random, count) === 0 }
   const drained = dice.oneOf(...NODES)
+  const network = `s${seed}-backend`
   const extras = (['agent', 'local', 'once', 'batch', 'job', 'removed'] as const).filter(() => dice.oneIn(2))
   const services: Service[] = []
   const rounds = Array.from({ length: ROUNDS + 1 }, (): Step[] => [])
+  rounds[0]!.push({ docker: ['network', 'create', '--driver', 'overlay', network] })
   for (const role of ['server', 'server', ...extras] as const) {
-    const service = drawService(dice, `s${seed}-${role}${services.length}`, role, services, drained)
+    const service = drawService(dice, `s${seed}-${role}${services.length}`, role, services, { drained, network })
     services.push(service)
     for (const [n, step] of drawLife(dice, role, service).entries()) if (step !== null) rounds[n]!.push(step)
   }
@@ -77,7 +81,7 @@ export function drawHistory(seed: number): History {
 }
 
 function drawService({ oneIn, oneOf }: Dice, base: string, role: Role, others: readonly Service[],
-  drained: string): Service {
+  { drained, network }: Readonly<{ drained: string; network: string }>): Service {
   const isGlobal = role === 'agent' || (['once', 'batch', 'job'].includes(role) && oneIn(3))
   const stack = role === 'removed' || (role !== 'job' && oneIn(4)) ? base : null
   const life = role === 'once' || role === 'job' ? 'once' : role === 'batch' ? 'batch' : 'server'
@@ -107,6 +111,7 @@ function drawService({ oneIn, oneOf }: Dice, base: string, role: Role, others: r
     restart: life === 'server' ? 'any' : life === 'once' ? oneOf('none', 'on-failure') : 'on-failure',
     data,
     port,
+    network: oneIn(5) ? null : network,
     image: home === null ? IMAGES[0]! : `localhost/${base}:1`,
     home,
   }
@@ -198,7 +203,7 @@ const SOON = '100ms'
 
 /** The words of `docker service create`. @param evidence the directory that its tasks report to */
 export function createCommand(service: Service, evidence: string): string[] {
-  const { data, home, image, mode, name, port, replicas, restart } = service
+  const { data, home, image, mode, name, network, port, replicas, restart } = service
   return [
     ['service', 'create', '--detach', '--no-resolve-image', '--name', name, '--mode', mode],
     mode.startsWith('replicated') ? ['--replicas', String(replicas)] : [],
@@ -210,6 +215,7 @@ export function createCommand(service: Service, evidence: string): string[] {
     ['--mount', `type=bind,source=${evidence},target=/evidence,ro`, '--mount', 'type=bind,source=/usr,target=/usr,ro'],
     data === null ? [] : ['--mount', mountOption(data)],
     port === null ? [] : ['--publish', Object.entries({ ...port, target: 80 }).map(entry => entry.join('=')).join()],
+    network === null ? [] : ['--network', network],
     home === null ? [] : ['--constraint', `node.hostname==${home}`],
     [image, ...COMMAND],
   ].flat()
@@ -217,7 +223,7 @@ export function createCommand(service: Service, evidence: string): string[] {
 
 /** The same service as a stack file. */
 export function stackFile(service: Service, evidence: string): string {
-  const { data, home, image, mode, port, replicas, restart } = service
+  const { data, home, image, mode, network, port, replicas, restart } = service
   const isVolume = data?.type === 'volume'
   const policy = { parallelism: 0, monitor: SOON }
   const app = {
@@ -233,5 +239,6 @@ export function stackFile(service: Service, evidence: string): string {
       placement: { constraints: home === null ? [] : [`node.hostname==${home}`] } },
   }
   const volumes = isVolume ? { data: { name: data.source, driver: 'local', driver_opts: driverOptions(data) } } : {}
-  return JSON.stringify({ version: '3.8', services: { app }, volumes })
+  const networks = network === null ? {} : { default: { name: network, external: true } }
+  return JSON.stringify({ version: '3.8', services: { app }, networks, volumes })
 }
