@@ -142,10 +142,11 @@ function drawChanges({ oneIn, oneOf }: Dice, service: Service): (string[] | null
   const changes: (string[] | null)[] = []
   let replicas = service.replicas
   const scale = (count: number): string[] => ['scale', '--detach', `${name}=${replicas = count}`]
-  // One task at a time, with a delay in which its failure is noticed.
+  // One task at a time, with a delay in which its failure is noticed. A rollback waits for the end of that delay.
   const fail = (action: string): string[] =>
-    update('--env-add=BROKEN=1', `--update-failure-action=${action}`, '--update-parallelism=1', '--update-delay=1s',
-      '--update-monitor=10s', '--restart-delay=3s', ...oneIn(2) ? ['--restart-max-attempts=1'] : [])
+    update('--env-add=BROKEN=1', `--update-failure-action=${action}`, '--update-parallelism=1',
+      `--update-delay=${action === 'pause' ? 5 : 1}s`, '--update-monitor=10s', '--restart-delay=3s',
+      ...oneIn(2) ? ['--restart-max-attempts=1'] : [])
   const upgrade = (): string[] =>
     home === null && oneIn(2) ? update('--image', IMAGES[1]!) : update('--env-add', `VERSION=${changes.length + 2}`)
 
@@ -191,7 +192,7 @@ const mountOption = (data: Data): string =>
 export const lockOf = ({ source }: Data): string => source.replace('/', '-')
 
 function environmentOf({ data, life, port }: Service): string[] {
-  return ['TASK={{.Task.Name}}', 'NODE={{.Node.ID}}', 'VERSION=1', ...life === 'once' ? ['ONCE=1'] : [],
+  return ['TASK={{.Task.Name}}', 'NODE_ID={{.Node.ID}}', 'VERSION=1', ...life === 'once' ? ['ONCE=1'] : [],
     ...port === null ? [] : ['PORT=80'],
     ...data === null ? [] : [`DATA=${lockOf(data)}`, `LOCK=${data.source.includes(SLOT) ? '--exclusive' : '--shared'}`]]
 }

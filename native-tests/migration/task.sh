@@ -1,13 +1,13 @@
 #!/bin/sh
 # The task of every service of an aged Swarm. It reports to /evidence (evidence.ts), and keeps its data in /data.
-# TASK is SERVICE.SLOT.ID, and NODE is the node's ID. DATA names the lock of /data, and LOCK is an option of flock.
+# TASK is SERVICE.SLOT.ID, and NODE_ID is that of its node. DATA names the lock of /data, and LOCK is an option of flock.
 # With ONCE it completes at once, and otherwise on SIGUSR1.
 set -eu
 [ -z "${BROKEN:-}" ] || exit 1
 ending=${ONCE:+complete}
 trap 'ending=stop' TERM
 trap 'ending=complete' USR1
-read -r system node <"/evidence/nodes/$NODE"
+read -r system node <"/evidence/nodes/$NODE_ID"
 read -r image </version
 identity=-
 exec 7</evidence
@@ -37,7 +37,7 @@ report start
 # tapmesh counts a task as ready once its published port accepts connections.
 [ -z "${PORT:-}" ] || busybox httpd -f -p "$PORT" -h /data 7<&- 8<&- 9<&- &
 while [ -z "$ending" ]; do
-  sleep 5 7<&- 8<&- 9<&- &
+  sleep 2 7<&- 8<&- 9<&- &
   wait $! || true
 done
 # A copy that starts too early misses this write, and a task that starts too early finds the lock taken.
