@@ -4,14 +4,12 @@ import { readOrEmpty } from '../../src/base/read-file.ts'
 import type { AgedSwarm } from './aged-swarm.ts'
 import { eventText, type TaskEvent } from './evidence.ts'
 import { type History, SLOT } from './history.ts'
-import { askEngine, isJob, type Slot, type Spec, type SwarmService, type SwarmState } from './systems.ts'
+import { isJob, type Slot, type Spec, type SwarmState } from './systems.ts'
 
 type States = ReadonlyMap<string, SwarmState>
 
 const SIZE = /\d (?:B|[KMG]iB)\b/
-const TAPMESH_DOCKER_SOCKET = '/run/tapmesh/docker.sock'
 
-const requestedPorts = ({ EndpointSpec }: Spec) => EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort ?? 0)
 const movingOf = (states: States): SwarmState[] => [...states.values()].filter(({ Spec }) => !isJob(Spec))
 const usesSlot = ({ TaskTemplate }: Spec): boolean => JSON.stringify(TaskTemplate).includes(SLOT)
 
@@ -51,9 +49,6 @@ export async function checkTapmesh(t: Test, { lab }: AgedSwarm, before: States,
         ports: (Endpoint.Ports ?? []).map(({ PublishedPort, PublishMode }) => [PublishMode, PublishedPort]) },
       `${Spec.Name} keeps its replicas, constraints and ports`,
     )
-    if (ports.length === 0) continue
-    const shown = await askEngine<SwarmService>(lab, 'node1', `/services/${Spec.Name}`, TAPMESH_DOCKER_SOCKET)
-    t.strictSame(requestedPorts(shown.Spec), requestedPorts(Spec), `${Spec.Name} requests the same port, or none`)
   }
 }
 

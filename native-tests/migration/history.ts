@@ -198,7 +198,7 @@ function environmentOf({ data, life, port }: Service): string[] {
 }
 
 const COMMAND = ['sh', '/task.sh']
-/** A task exits as soon as it is told to, so this only matters on a busy machine. */
+/** A task exits as soon as it gets SIGTERM, so this only matters on a busy machine. */
 const GRACE = '5s'
 const SOON = '100ms'
 

@@ -1,4 +1,4 @@
-// Reads the slots of all services from Swarm and from tapmesh, once they have settled. A system only says which task a
+// Reads the slots of all services from Swarm and from tapmesh, once they have settled. A system only reports which task a
 // slot has; the task itself reports its node, version and data.
 import { isDeepStrictEqual } from 'node:util'
 import { askJson } from '../../src/api/http-client.ts'
@@ -52,8 +52,8 @@ export type Slot = Readonly<{
 }>
 export type SwarmState = SwarmService & Readonly<{ slots: Slot[] }>
 
-export function askEngine<T>(lab: Lab, node: string, path: string, socket = SWARM_SOCKET): Promise<T> {
-  return askJson(lab.path(node, socket), { method: 'GET', path, timeoutMs: DEADLINE_MS }) as Promise<T>
+export function askEngine<T>(lab: Lab, node: string, path: string): Promise<T> {
+  return askJson(lab.path(node, SWARM_SOCKET), { method: 'GET', path, timeoutMs: DEADLINE_MS }) as Promise<T>
 }
 
 export const isJob = ({ Mode }: Spec): boolean => (Mode.Replicated ?? Mode.Global) === undefined
@@ -147,7 +147,7 @@ function swarmSlots({ Spec, UpdateStatus }: SwarmService, tasks: readonly SwarmT
   }).sort(byKey)
 }
 
-/** @param expected the slots in Swarm, which say how many tasks to wait for */
+/** @param expected the slots in Swarm, which show whether one may stay pending */
 export function settledTapmesh(lab: Lab, evidence: Evidence,
   expected: ReadonlyMap<string, SwarmState>): Promise<Map<string, Slot[]>> {
   const client = lab.client('node1')
