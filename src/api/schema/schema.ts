@@ -65,6 +65,7 @@ export const networkCreate = z.strictObject({
     + 'another `name` becomes an alias'),
   replace: z.boolean().optional().describe('With `ingress`: if that network exists, give it `subnet` and `gateway` '
     + 'while ports stay published'),
+  dryRun: z.boolean().optional().describe('Only check the request, and return the network that it would create'),
   expose: z.boolean().optional().describe('Expose the network on every node, including nodes that join later'),
   defaultDeny: z.boolean().optional()
     .describe('Tasks on this network accept only the connections that a policy allows; requires a cluster'),
@@ -257,7 +258,11 @@ export const clusterInit = z.strictObject({
 export type ClusterInit = z.input<typeof clusterInit>
 
 /** POST /v1/cluster/update */
-export const clusterUpdate = z.strictObject({ onPartition })
+export const clusterUpdate = z.strictObject({
+  onPartition: onPartition.optional(),
+  pool: z.strictObject({ ranges: z.array(text), subnetSize: z.int() }).optional()
+    .describe('The ranges from which later networks get their subnets, and the prefix length of those'),
+}).refine(change => Object.keys(change).length > 0, 'specify onPartition or pool')
 export type ClusterUpdate = z.input<typeof clusterUpdate>
 
 /** POST /v1/cluster/join */
@@ -278,6 +283,7 @@ export const contentCreate = z.strictObject({
   templateDriver: templateDriver.optional(),
   keep: z.boolean().default(false)
     .describe('If an object with the same name and content exists, return it instead of failing'),
+  dryRun: z.boolean().optional().describe('Only check the request, and return the object that it would create'),
 })
 export type ContentCreate = z.input<typeof contentCreate>
 

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { Prefix } from '../../base/ip.ts'
 import { text } from '../../base/schemas.ts'
 import { hasProcess } from '../../cluster/services/spec/task-template.ts'
-import { pinnedShape, serviceChange, serviceInput } from '../../cluster/services/spec/requests.ts'
+import { pinnedShape, requestedOrigins, serviceChange, serviceInput } from '../../cluster/services/spec/requests.ts'
 import { BATCH_SERVICES_MAX, TAIL_LINES_MAX } from '../limits.ts'
 import { flag, logRange } from './schema.ts'
 
@@ -12,7 +12,8 @@ const pinned = pinnedShape.optional()
   .describe('`pinned` from an earlier response for the same image: the registry is not asked again')
 
 /** POST /v1/services */
-export const serviceCreate = serviceInput.extend({ pinned }).refine(hasProcess, 'a service requires a command or an image')
+export const serviceCreate = serviceInput.extend({ pinned, origins: requestedOrigins.optional() })
+  .refine(hasProcess, 'a service requires a command or an image')
 export type ServiceCreate = z.input<typeof serviceCreate>
 
 /** POST /v1/services/:service/replace: what is absent is as in a new service. */
@@ -41,6 +42,7 @@ export const servicesCheck = z.strictObject({
     .describe('Networks that would be created first, like `secrets` and `configs`'),
   secrets: z.array(text).default([]),
   configs: z.array(text).default([]),
+  ignoreBusyPorts: z.boolean().optional().describe('Assume that programs of the nodes release their ports first'),
 })
 export type ServicesCheck = Omit<z.input<typeof servicesCheck>, 'services'> & {
   services: (ServiceCreate & { name: string })[]

@@ -7,6 +7,7 @@ import { METRICS_TYPE } from '../metrics/text.ts'
 import { type RouteId, ROUTES } from '../routes.ts'
 import { roleName, vtepRemove } from '../schema/schema.ts'
 import { attach } from './attach.ts'
+import { JOURNAL_CONFIG } from '../../cluster/services/migration-journal.ts'
 import { checkServices } from './check-services.ts'
 import { check, send } from '../http/http.ts'
 import type { Handlers } from './router.ts'
@@ -29,7 +30,8 @@ function plainHandlers(control: Control): Handlers {
   const { applied, cluster, dns, doctor, faults, images, lb, secrets, services, tasks, trace, volumes } = control
   const metrics = makeMetrics(control)
   const createContent = (kind: 'secret' | 'config'): Handlers['createSecret'] => ({ data, ...input }) =>
-    secrets.create(kind, { ...input, content: Buffer.from(data, 'base64') })
+    secrets.create(kind, { ...input, content: Buffer.from(data, 'base64'),
+      replace: kind === 'config' && input.name === JOURNAL_CONFIG })
   return {
     status: () => control.status(),
     ping: (spec, { signal }) => control.ping.echo(spec, signal),

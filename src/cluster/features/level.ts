@@ -42,6 +42,8 @@ export const FEATURES = {
   /** Published ports with a host address or `allow`. */
   portOptions: 3,
   policy: 3,
+  /** Other ranges for the subnets of new networks than the default ones. */
+  addressPool: 3,
   /** Networks that every node exposes to its host. */
   exposure: 3,
   serviceFields: 4,
@@ -96,6 +98,8 @@ export const FEATURES = {
   addressRanges: 9,
   /** Tasks whose egress interface also carries an endpoint. It concerns only their node, so only a hold prevents it. */
   sharedInterfaces: 9,
+  /** Slots that have completed in Swarm. An older node would run them. */
+  completedSlots: 9,
 } as const
 export type Feature = keyof typeof FEATURES
 

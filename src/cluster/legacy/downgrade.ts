@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../base/errors.ts'
 import { FEATURES, type HoldLevel } from '../features/level.ts'
 import { type OuterNeeds, withIdentity } from '../services/identity.ts'
+import { completedElsewhere } from '../services/placement/origins.ts'
 import { existingRow, serviceOfKey } from '../services/removals.ts'
 import { previousKey, type ServiceRow, type ServiceSpec, type ServiceTemplate } from '../services/rows.ts'
 import { partsOf } from '../services/shown-spec.ts'
@@ -18,8 +19,17 @@ import { newerOptions } from './template.ts'
  */
 export function downgradedRows(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel,
   needsOf: (spec: ServiceSpec) => OuterNeeds): Map<string, ServiceRow | null> {
+  if (level < FEATURES.completedSlots) refuseCompletedSlots(rows, level)
   const unlisted = level < FEATURES.slotGaps ? withoutSlotLists(rows, level) : []
   return new Map([...unlisted, ...withTemplatesOf(new Map([...rows, ...unlisted]), level, needsOf)])
+}
+
+function refuseCompletedSlots(rows: ReadonlyMap<string, ServiceRow>, level: HoldLevel): void {
+  const names = [...rows].filter(([key, row]) => existingRow(rows, key) && completedElsewhere(row).length > 0)
+    .map(([, { spec }]) => spec.name).sort()
+  if (names.length === 0) return
+  throw new ConflictError(`feature level ${level} would run the slots of these services that completed in Swarm: `
+    + `${names.join(', ')}; scale them to 0, or remove them`)
 }
 
 /** Closing a gap would replace a task, and with it the volume that the service uses, so that is left to the user. */

@@ -41,7 +41,8 @@ export type PartitionRule = 'majority' | 'continue'
 export type NetworkFact = Readonly<{ id: string; name: string }>
 
 export type ServiceFact = Readonly<
-  Pick<ServiceRow, 'generation' | 'givenUp' | 'kept' | 'slots' | 'spec' | 'spreads' | 'version'> & { id: string }
+  Pick<ServiceRow, 'generation' | 'givenUp' | 'kept' | 'origins' | 'slots' | 'spec' | 'spreads' | 'version'>
+  & { id: string }
 >
 
 export type TaskFact = ServiceTaskRow & Readonly<{

@@ -188,6 +188,14 @@ export const storedSettings = serviceSettings.extend({
   submitted: z.record(z.string(), z.unknown()).optional(),
 })
 
+/** What a slot starts from: placement/origins.ts. */
+export const slotOrigin = z.object({
+  node: id.optional().describe('The ID of the node on which its first task starts, if that node can take it'),
+  isComplete: z.literal(true).optional().describe('It has completed there, and gets no task until its task changes'),
+  /** The failed task after which its attempts count from zero. */
+  retries: id.optional(),
+})
+
 /** What the row of a service has besides its spec. */
 export const serviceHistory = z.object({
   /** Counts every change of the spec. */
@@ -212,6 +220,8 @@ export const serviceHistory = z.object({
   slots: z.array(z.int().min(1).max(REPLICAS_MAX)).max(REPLICAS_MAX).optional(),
   /** Tasks of these templates are up to date too, except in the misplaced slots. See rollout/kept-tasks.ts. */
   kept: z.object({ templates: z.array(templateId).max(FORMER_IDS_MAX), misplaced: z.array(id) }).optional(),
+  /** By slot. */
+  origins: z.record(id, slotOrigin).optional(),
 })
 
 /** In hex, with slot 1 as the lowest bit. */

@@ -43,7 +43,7 @@ export function levelOfRow(value: Uint8Array): number {
 /** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
 export function encodeService(row: ServiceRow): Uint8Array {
   const { spec, version, generation, spreads, isRenewal, createdAt, updatedAt, lineage, awaitedPolicies, pins, givenUp,
-    slots, kept } = row
+    slots, kept, origins } = row
   const stored = {
     [isLegacy(spec.task) ? 'spec' : 'service']: storedSpec(spec),
     version,
@@ -57,6 +57,7 @@ export function encodeService(row: ServiceRow): Uint8Array {
     givenUp,
     slots,
     kept,
+    origins,
   }
   const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
   if (value.length <= VALUE_OCTETS_MAX) return value

@@ -29,10 +29,10 @@ export function isWantedSlot({ slots, spec }: Slotted, slot: string, node: NodeF
 }
 
 /** The slots that a change of a service adds or removes; null if the change may affect the others too. */
-export function scaledSlots(after: Slotted & Pick<ServiceFact, 'generation' | 'kept'> | undefined, before: typeof after,
-): string[] | null {
+export function scaledSlots(after: Slotted & Pick<ServiceFact, 'generation' | 'kept' | 'origins'> | undefined,
+  before: typeof after): string[] | null {
   if (after === undefined || before?.generation !== after.generation) return null
-  if (!isDeepStrictEqual(after.kept, before.kept)) return null
+  if (!isDeepStrictEqual([after.kept, after.origins], [before.kept, before.origins])) return null
   if (!isDeepStrictEqual({ ...after.spec, replicas: 0 }, { ...before.spec, replicas: 0 })) return null
   // At 0 replicas, slots that are not wanted keep their history.
   if ((after.spec.replicas === 0) !== (before.spec.replicas === 0)) return null

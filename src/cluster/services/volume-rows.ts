@@ -7,6 +7,8 @@ export const TABLE_VOLUME = 'volume'
 
 /** The slots, such as "db.1,db.2", whose data a volume had before any task of this cluster used it. */
 export const SLOTS_LABEL = 'tapmesh.slots'
+/** The time of such a use. It is the earliest, so that the use of any other copy by a task counts more. */
+export const DECLARED_USE_MS = 1
 
 /** A volume remembers this many slots: those that used it last. */
 export const VOLUME_USES_MAX = 32

@@ -1,27 +1,48 @@
-// Keeps completed tasks from running again. Neither system can create a slot that has completed, so a service starts
-// without those slots: with fewer replicas, or if it is global, with constraints against those nodes.
+// Keeps completed tasks from running again. tapmesh can create a slot that has completed, and Swarm keeps one if its
+// service stays as it is. Otherwise a service starts without those slots: with fewer replicas, or if it is global, with
+// constraints against their nodes.
 import { plural } from '../../../base/text.ts'
 import type { ServiceView } from '../../client.ts'
 import { isFailed } from '../service/progress.ts'
 import type { SwarmSpec } from './engine.ts'
+import type { Member } from './member.ts'
+import { hasTemplate } from './outdated.ts'
 import { takesJobs } from './plan/hosts.ts'
-import type { MigrationRecord } from './record.ts'
-import type { Session } from './swarm.ts'
+import { completedSlots, type MigrationRecord } from './record.ts'
+import type { Session, Swarm } from './swarm.ts'
 
 const completedIn = (
   { completed = [], completedInTapmesh = [] }: MigrationRecord,
 ): string[] => [...completed, ...completedInTapmesh]
 
-/** The record of what is left to run. */
+/** The record of what is left to run. It has no completed slot. */
 export function withoutCompleted({ Mode }: SwarmSpec, record: MigrationRecord): MigrationRecord {
   const slots = completedIn(record)
   const running = Math.max(0, record.running - (record.completedInTapmesh?.length ?? 0))
+  const rest = { ...record, running, completed: [], completedInTapmesh: [] }
   if (Mode.Replicated) {
-    return { ...record, running, nodes: record.nodes.filter((_, n) => !slots.includes(String(n + 1))) }
+    const left = record.nodes.map((_, n) => String(n + 1)).filter(slot => !slots.includes(slot))
+    return { ...rest, nodes: left.map(slot => record.nodes[Number(slot) - 1]!),
+      idle: left.flatMap((slot, n) => (record.idle?.includes(slot) ? String(n + 1) : [])) }
   }
   const added = slots.map(id => `node.id!=${id}`).filter(text => !record.constraints.includes(text))
-  return { ...record, running, nodes: record.nodes.filter(id => !slots.includes(id ?? '')),
+  return { ...rest, nodes: record.nodes.filter(id => !slots.includes(id ?? '')),
     constraints: [...record.constraints, ...added] }
+}
+
+/** What a rollback starts. */
+export function forSwarm(member: Member, { tasks }: Swarm): Member {
+  const { record, spec, swarm } = member
+  if (spec.Mode.Replicated) return { ...member, record: withoutCompleted(spec, record) }
+  // Swarm keeps the last task of each node. With this condition, it would not replace one that the migration has stopped.
+  if (spec.TaskTemplate.RestartPolicy?.Condition === 'none' && withoutCompleted(spec, record).nodes.length > 0) {
+    const TaskTemplate = { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate.ForceUpdate ?? 0) + 1 }
+    return { ...member, spec: { ...spec, TaskTemplate }, record: withoutCompleted(spec, record) }
+  }
+  const kept = record.ports.length > 0 ? []
+    : completedSlots({ ...swarm, Spec: spec }, tasks.filter(task => hasTemplate(task.Spec, spec)))
+  const completed = record.completed?.filter(slot => !kept.includes(slot))
+  return { ...member, record: withoutCompleted(spec, { ...record, completed }) }
 }
 
 /** Whether a slot would get the number of a completed one. */
@@ -47,16 +68,23 @@ export function completedNotes(spec: SwarmSpec, record: MigrationRecord, program
 export async function completedSince({ client, nodes }: Session, record: MigrationRecord,
   service: ServiceView): Promise<string[]> {
   if (service.spec.task.restart.condition === 'any') return []
-  const done = [...Map.groupBy(await client.serviceTasks(service.name), ({ slot }) => slot)]
-    .filter(([, [newest]]) => newest!.state === 'complete' && !isFailed(newest!)).map(([slot]) => slot)
+  const tasks = await client.serviceTasks(service.name)
+  const done = [...Map.groupBy(tasks, ({ slot }) => slot)]
+    .filter(([, [newest]]) => newest!.id !== '' && newest!.state === 'complete' && !isFailed(newest!)).map(([slot]) =>
+      slot
+    )
   if (done.length === 0) return []
   const isNew = (slot: string): boolean => record.completed?.includes(slot) !== true
   if (service.spec.mode === 'replicated') {
-    const moved = record.nodes.map((_, n) => String(n + 1)).filter(isNew)
-    return moved.filter((_, n) => done.includes(String(service.slots?.[n] ?? n + 1)))
+    const all = record.nodes.map((_, n) => String(n + 1))
+    // Below a certain feature level, the service has only the slots that had not completed.
+    const hasAll = tasks.some(({ id, state }) => id === '' && state === 'complete') || service.wanted >= all.length
+    return (hasAll ? all : all.filter(isNew)).filter((_, n) => done.includes(String(service.slots?.[n] ?? n + 1)))
+      .filter(isNew)
   }
   // Only a node's own engine knows its ID in the Swarm.
   const hosts = (await client.nodes()).filter(node => done.includes(node.id) && takesJobs(node))
-  const reports = await nodes.run('inspect', new Map(hosts.map(node => [node, { volumes: [], images: [], ports: [] }])))
+  const reports = await nodes.run('inspect',
+    new Map(hosts.map(node => [node, { images: [], ports: [], isBrief: true }])))
   return [...reports.values()].map(({ swarmId }) => swarmId).filter(id => id !== '' && isNew(id)).sort()
 }

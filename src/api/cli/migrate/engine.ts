@@ -8,6 +8,7 @@ import { request } from '../../node-http.ts'
 export const ENGINE_SOCKET_PATH = '/run/docker.sock'
 /** An engine is silent for minutes while it prepares the archive of a large image. */
 const IDLE_MS_MAX = 600_000
+const UPDATE_ATTEMPTS_MAX = 5
 
 export type Labels = Record<string, string>
 export type SwarmPort = { Protocol: 'tcp' | 'udp'; TargetPort: number; PublishedPort?: number; PublishMode?: string }
@@ -19,10 +20,12 @@ export type SwarmSpec = {
   Labels?: Labels
   Mode: { Replicated?: { Replicas: number }; Global?: object }
   Networks?: { Target: string }[]
-  EndpointSpec?: { Ports?: SwarmPort[] }
+  EndpointSpec?: { Mode?: string; Ports?: SwarmPort[] } | undefined
+  UpdateConfig?: { Parallelism?: number; Order?: string; FailureAction?: string }
   TaskTemplate: {
     ContainerSpec?: {
       Image: string
+      StopGracePeriod?: number
       Mounts?: SwarmMount[]
       Secrets?: { SecretID?: string; SecretName: string }[]
       Configs?: { ConfigID?: string; ConfigName: string }[]
@@ -30,6 +33,7 @@ export type SwarmSpec = {
     Networks?: { Target: string }[]
     Placement?: { Constraints?: string[]; Platforms?: object[] }
     RestartPolicy?: { Condition?: string }
+    ForceUpdate?: number
   }
 }
 
@@ -43,6 +47,7 @@ export type SwarmService = {
 }
 
 export type SwarmTask = {
+  ID: string
   ServiceID: string
   NodeID?: string
   Slot?: number
@@ -91,6 +96,7 @@ export type EngineVolume = {
 export type EngineContainer = {
   Id: string
   Names: string[]
+  ImageID?: string
   State: string
   Labels?: Labels | null
   Mounts?: { Type: string; Name?: string }[] | null
@@ -98,6 +104,7 @@ export type EngineContainer = {
 }
 
 export type Engine = Readonly<{
+  socketPath: string
   /** Sends a POST request if there is a body. @throws NotFoundError, ApiError or TapmeshError */
   json: <T>(path: string, body?: object) => Promise<T>
   stream: (path: string) => Promise<AsyncIterable<Buffer>>
@@ -122,6 +129,7 @@ export function makeEngine(socketPath: string): Engine {
     throw response.statusCode === 404 ? new NotFoundError(text) : new TapmeshError('TM_DOCKER', text)
   }
   return {
+    socketPath,
     json: async <T>(path: string, body?: object) => await bodyOf(await send(path, body), socketPath) as T,
     stream: path => send(path),
   }
@@ -137,11 +145,30 @@ async function bodyOf(response: IncomingMessage, socketPath: string): Promise<un
   }
 }
 
+export const tasksOf = (engine: Engine, services: readonly string[]): Promise<SwarmTask[]> =>
+  engine.json(`/tasks?filters=${encodeURIComponent(JSON.stringify({ service: services }))}`)
+
+/** `change` gets the latest version, and returns its specification or null. Swarm writes versions too, so it may repeat. */
+export async function updateObject<T extends SwarmNode | SwarmService>(engine: Engine, path: string,
+  change: (object: T) => T['Spec'] | null | Promise<T['Spec'] | null>): Promise<void> {
+  for (let attempt = 1;; attempt++) {
+    const object = await engine.json<T>(path)
+    const spec = await change(object)
+    try {
+      if (spec !== null) await engine.json(`${path}/update?version=${object.Version.Index}`, spec)
+      return
+    } catch (error) {
+      if (attempt === UPDATE_ATTEMPTS_MAX || !String(error).includes('update out of sequence')) throw error
+    }
+  }
+}
+
 const ENDED_STATES = ['complete', 'shutdown', 'failed', 'rejected', 'remove']
 
 /** The task of a node that was lost is "orphaned", and may still run. */
 export const hasEnded = ({ Status }: SwarmTask): boolean => ENDED_STATES.includes(Status.State)
 export const isRunning = ({ Status }: SwarmTask): boolean => Status.State === 'running'
+export const isWanted = ({ DesiredState }: SwarmTask): boolean => ['running', 'ready'].includes(DesiredState)
 export const isJob = ({ Spec: { Mode } }: SwarmService): boolean => (Mode.Replicated ?? Mode.Global) === undefined
 
 export const networksOf = ({ Networks, TaskTemplate }: SwarmSpec): { Target: string }[] =>
@@ -152,7 +179,7 @@ export const namedVolumesOf = ({ TaskTemplate }: SwarmSpec): string[] =>
     { Source, Type },
   ) => (Type === 'volume' && Source ? [Source] : []))
 
-export const hasWritableBind = ({ TaskTemplate }: SwarmSpec): boolean =>
+const hasWritableBind = ({ TaskTemplate }: SwarmSpec): boolean =>
   (TaskTemplate.ContainerSpec?.Mounts ?? [])
     .some(({ ReadOnly, Source = '', Type }) => Type === 'bind' && ReadOnly !== true && !Source.endsWith('.sock'))
 

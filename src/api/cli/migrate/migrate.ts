@@ -3,12 +3,13 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { confirm } from '../confirm.ts'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { print } from '../output.ts'
-import { addExample } from '../words.ts'
+import { addExample, collect } from '../words.ts'
 import { ENGINE_SOCKET_PATH, makeEngine } from './engine.ts'
 
 type Flag = 'discardAnonymousVolumes' | 'dryRun' | 'force' | 'ignoreFirewall' | 'rollback'
-type Options = Partial<Record<Flag, boolean>> & { dockerSocket?: string }
+type Options = Partial<Record<Flag, boolean>> & { copyVolume?: string[]; dockerSocket?: string }
 
 export function define(command: Command): void {
   command
@@ -30,15 +31,28 @@ export function define(command: Command): void {
         'move services with anonymous volumes, which Swarm deletes when they stop')
         .conflicts('rollback'),
     )
+    .addOption(
+      new Option('--copy-volume <name>',
+        'also copy a volume that no moving service mounts; "*" matches any text (repeatable)')
+        .argParser(collect).conflicts('rollback'),
+    )
     .option('--docker-socket <path>', `socket of the Docker engine on every node (default: ${ENGINE_SOCKET_PATH})`)
     .action(async (names: string[], options: Options) => {
       const { dryRun = false, force = false, ignoreFirewall = false, rollback = false } = options
       const [{ makeNodes }, { runMigration }] = await Promise.all([import('./jobs.ts'), import('./run.ts')])
       const client = clientOf(command)
       const socketPath = resolve(options.dockerSocket ?? ENGINE_SOCKET_PATH)
+      let advice = 'no service was stopped'
+      for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+        process.once(signal, () => {
+          complain(`interrupted; ${advice}`)
+          process.kill(process.pid, signal)
+        })
+      }
       await runMigration(
         { client, engine: makeEngine(socketPath), nodes: makeNodes(client, socketPath, print), report: print },
         { names, dryRun, ignoreFirewall, rollback, discardAnonymousVolumes: options.discardAnonymousVolumes ?? false,
+          copyVolumes: options.copyVolume ?? [], onAdvice: text => (advice = text),
           confirm: async question => void (force || await confirm(question, 'changed')) },
       )
     })

@@ -5,11 +5,14 @@ import { isRunning, type SwarmService, type SwarmSpec, type SwarmTask } from './
 /** Swarm keeps a task whose node meets a new placement. The API shows `Runtime` only for the service. */
 const replacingPart = (template: SwarmSpec['TaskTemplate']): object => ({ ...template, Placement: null, Runtime: null })
 
+/** Whether a task with this template is what a service specifies, wherever it is placed. */
+export const hasTemplate = (template: SwarmSpec['TaskTemplate'], { TaskTemplate }: SwarmSpec): boolean =>
+  isDeepStrictEqual(replacingPart(template), replacingPart(TaskTemplate))
+
 /** Those that Swarm would replace if its update continued. */
 export function outdatedTasks(service: SwarmService, all: readonly SwarmTask[]): SwarmTask[] {
-  const wanted = replacingPart(service.Spec.TaskTemplate)
   return all.filter(task => task.ServiceID === service.ID && task.DesiredState === 'running' && isRunning(task))
-    .filter(task => !isDeepStrictEqual(replacingPart(task.Spec), wanted) || hasEarlierPorts(service, task))
+    .filter(task => !hasTemplate(task.Spec, service.Spec) || hasEarlierPorts(service, task))
 }
 
 /** The API does not show the ports that a task was created with, so its age decides. */

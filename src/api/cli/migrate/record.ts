@@ -1,30 +1,24 @@
 // The progress of a migration, as a label of each Swarm service.
 //
 // The label changes in the same update as the service itself, so an interruption cannot separate the two. It also keeps
-// what stopping the service erases: its replicas, its ports, and the node of each slot.
+// what stopping the service erases: its replicas, its ports, and the node of each slot. The journal has a copy.
 import { z } from 'zod'
 import { ConflictError } from '../../../base/errors.ts'
 import { parseJson } from '../../../base/parse-json.ts'
 import { compareText } from '../../../base/text.ts'
-import { type Engine, isRunning, type SwarmPort, type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
+import { migrationPhase } from '../../../cluster/services/migration-journal.ts'
+import { type Engine, hasEnded, isRunning, isWanted, type SwarmPort, type SwarmService, type SwarmSpec, type SwarmTask,
+  updateObject } from './engine.ts'
 
 /** On a Swarm service, its record. On a tapmesh volume, the ID of the migration that copied it. */
 export const MIGRATION_LABEL = 'tapmesh.migration'
 /** A global service cannot be scaled, but no node meets this constraint. */
 const NO_NODE = 'node.id==moved-to-tapmesh'
-const UPDATE_ATTEMPTS_MAX = 5
 
 const recordShape = z.object({
   /** New each time a service stops in Swarm, so a copy from an earlier stop never counts. */
   id: z.string(),
-  /**
-   * stopped: Swarm stops its tasks, and tapmesh has never had the service.
-   * starting: its tasks have exited and its volumes are copied, so tapmesh may run it.
-   * moved: it has run in tapmesh.
-   * returning: a rollback has started, and tapmesh may still run it.
-   * restoring: its tasks in tapmesh have exited, so Swarm may run it.
-   */
-  phase: z.enum(['stopped', 'starting', 'moved', 'returning', 'restoring']),
+  phase: migrationPhase,
   /** The Swarm node of each slot, or null if it has never run. For a global service, those that run it. */
   nodes: z.array(z.string().nullable()),
   running: z.number(),
@@ -32,9 +26,15 @@ const recordShape = z.object({
   completed: z.array(z.string()).optional(),
   /** Those that had completed since then when a rollback started. */
   completedInTapmesh: z.array(z.string()).optional(),
+  /** Those that neither ran nor had completed. */
+  idle: z.array(z.string()).optional(),
+  /** It had no task to stop and no port. It gets no label, because any update could run its completed tasks again. */
+  isUntouched: z.literal(true).optional(),
   constraints: z.array(z.string()),
   /** With the numbers that Swarm has chosen. */
   ports: z.array(z.custom<SwarmPort>()),
+  /** As specified, if Swarm has chosen a number. */
+  wantedPorts: z.array(z.custom<SwarmPort>()).optional(),
 })
 export type MigrationRecord = z.output<typeof recordShape>
 
@@ -53,8 +53,13 @@ export function currentTasks({ ID, Spec }: SwarmService, all: readonly SwarmTask
   const tasks = all.filter(({ DesiredState, ServiceID }) => ServiceID === ID && DesiredState !== 'remove')
   const rank = (task: SwarmTask): number =>
     Number(isRunning(task)) + Number(Boolean(task.Status.ContainerStatus?.ContainerID) && task.Status.State !== 'ready')
-  return [...Map.groupBy(tasks, ({ NodeID, Slot }) => Slot ?? NodeID).values()]
-    .filter(own => Spec.Mode.Global === undefined || own.some(({ DesiredState }) => DesiredState !== 'shutdown'))
+  const slots = [...Map.groupBy(tasks, ({ NodeID, Slot }) => Slot ?? NodeID).values()]
+  const lastOf = (own: readonly SwarmTask[]): string => own.map(({ CreatedAt }) => CreatedAt).sort().at(-1)!
+  // A slot that was scaled away keeps its earlier tasks.
+  const present = Spec.Mode.Replicated === undefined ? slots.filter(own => own.some(isWanted))
+    : slots.sort((a, b) => Number(b.some(isWanted)) - Number(a.some(isWanted)) || compareText(lastOf(b), lastOf(a)))
+      .slice(0, Spec.Mode.Replicated.Replicas)
+  return present
     .map(own => own.toSorted((a, b) => rank(b) - rank(a) || compareText(b.CreatedAt, a.CreatedAt))[0]!)
     .map(task => (rank(task) > 0 || Spec.Mode.Global ? task : { ...task, NodeID: undefined }))
     .sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || compareText(a.NodeID ?? '', b.NodeID ?? ''))
@@ -69,7 +74,7 @@ export function completedSlots(service: SwarmService, all: readonly SwarmTask[])
     .filter(({ Spec, Status }) => Status.State === 'complete' && (Spec.RestartPolicy?.Condition ?? 'any') !== 'any')
   const { Replicated } = service.Spec.Mode
   if (Replicated === undefined) return done.flatMap(({ NodeID }) => NodeID ?? []).sort()
-  return currentTasks(service, all).slice(0, Replicated.Replicas)
+  return currentTasks(service, all)
     .flatMap(({ Slot }, n) => (done.some(task => task.Slot === Slot) ? [String(n + 1)] : []))
 }
 
@@ -82,19 +87,37 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
     !ports.some(one => one.PublishedPort === PublishedPort)
   )
   const withNumber = (port: SwarmPort): SwarmPort => {
-    const at = chosen.findIndex(one => one.TargetPort === port.TargetPort && one.Protocol === port.Protocol)
+    const at = chosen.findIndex(one =>
+      one.TargetPort === port.TargetPort && one.Protocol === port.Protocol
+      && one.PublishMode === port.PublishMode && Boolean(one.PublishedPort)
+    )
     return port.PublishedPort || at < 0 ? port : { ...port, PublishedPort: chosen.splice(at, 1)[0]!.PublishedPort }
   }
+  const numbered = ports.map(withNumber)
+  const nodes = Array.from({ length: Spec.Mode.Replicated?.Replicas ?? tasks.length },
+    (_, n) => tasks[n]?.NodeID ?? null)
+  const completed = completedSlots(service, all)
+  const idle = nodes.flatMap((node, n) =>
+    tasks[n] !== undefined && isRunning(tasks[n]) ? []
+      : Spec.Mode.Global ? node ?? [] : String(n + 1)
+  ).filter(slot => !completed.includes(slot))
+  const isOver = all.every(task => task.ServiceID !== service.ID || (hasEnded(task) && !isWanted(task)))
+    && (Spec.Mode.Global ? completed.length > 0 : tasks.length >= nodes.length)
   return {
     id,
     phase: 'stopped',
-    nodes: Array.from({ length: Spec.Mode.Replicated?.Replicas ?? tasks.length }, (_, n) => tasks[n]?.NodeID ?? null),
+    nodes,
     running: tasks.filter(isRunning).length,
-    completed: completedSlots(service, all),
+    completed,
+    ...idle.length > 0 && { idle },
+    ...isOver && ports.length === 0 && { isUntouched: true },
     constraints: Spec.TaskTemplate.Placement?.Constraints ?? [],
-    ports: ports.map(withNumber),
+    ports: numbered,
+    ...numbered.some((port, n) => port !== ports[n]) && { wantedPorts: ports },
   }
 }
+
+export const hasAutomaticPorts = ({ wantedPorts }: MigrationRecord): boolean => wantedPorts !== undefined
 
 export function withRecord(spec: SwarmSpec, record: MigrationRecord | null): SwarmSpec {
   const { [MIGRATION_LABEL]: _, ...others } = spec.Labels ?? {}
@@ -120,7 +143,9 @@ export function stoppedSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec
 }
 
 export function originalSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec {
-  return withRecord(placed(spec, { ...record, replicas: record.nodes.length }), null)
+  return withRecord(
+    placed(spec, { ...record, replicas: record.nodes.length, ports: record.wantedPorts ?? record.ports }), null,
+  )
 }
 
 /** Whether a user may have run the service in Swarm since the migration stopped it. Its copies would be outdated. */
@@ -131,17 +156,6 @@ export function wasRestarted({ PreviousSpec, Spec }: SwarmService): boolean {
   return !isStopped(Spec) || (wasRecorded && !isStopped(PreviousSpec))
 }
 
-/** `change` gets the latest version. Swarm itself writes new ones, so it may be called again. */
-export async function updateSwarmService(engine: Engine, id: string,
-  change: (service: SwarmService) => SwarmSpec | Promise<SwarmSpec>): Promise<void> {
-  for (let attempt = 1;; attempt++) {
-    const service = await engine.json<SwarmService>(`/services/${id}`)
-    const spec = await change(service)
-    try {
-      await engine.json(`/services/${id}/update?version=${service.Version.Index}`, spec)
-      return
-    } catch (error) {
-      if (attempt === UPDATE_ATTEMPTS_MAX || !String(error).includes('update out of sequence')) throw error
-    }
-  }
-}
+export const updateSwarmService = (engine: Engine, id: string,
+  change: (service: SwarmService) => SwarmSpec | null | Promise<SwarmSpec | null>): Promise<void> =>
+  updateObject<SwarmService>(engine, `/services/${id}`, change)

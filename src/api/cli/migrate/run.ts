@@ -1,23 +1,30 @@
 // One run of the command: it plans, shows the plan, and carries it out once that is confirmed.
 import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
 import { plural, shellWord } from '../../../base/text.ts'
+import type { SwarmService } from './engine.ts'
 import { removeLeftovers } from './jobs.ts'
+import { Journal } from './journal.ts'
 import { withLock } from './lock.ts'
 import { moveGroup, prepare } from './move.ts'
 import type { Findings } from './plan/findings.ts'
 import { makePlan, type PlanOptions } from './plan/plan.ts'
-import { planRollback, rollBack } from './rollback.ts'
-import type { Session } from './swarm.ts'
+import { planRollback } from './plan/rollback.ts'
+import { recordOf } from './record.ts'
+import { rollBack } from './rollback.ts'
+import { retry, waitUntilRunning } from './start.ts'
+import type { Session, Systems } from './swarm.ts'
 
 export type RunOptions = PlanOptions & Readonly<{
   rollback: boolean
   dryRun: boolean
   /** Throws if the user declines. */
   confirm: (question: string) => Promise<void>
+  /** Gets what the user must know if the command is interrupted from now on. */
+  onAdvice: (advice: string) => void
 }>
 
-export async function runMigration(session: Session, options: RunOptions): Promise<void> {
-  const { client } = session
+export async function runMigration(systems: Systems, options: RunOptions): Promise<void> {
+  const { client, engine } = systems
   const self = (await client.nodes()).find(node => node.self)!
   if (self.role !== 'manager') {
     throw new ConflictError('this node is a tapmesh worker; run the command on a host that is a manager of both Swarm '
@@ -25,8 +32,21 @@ export async function runMigration(session: Session, options: RunOptions): Promi
   }
   await withLock(client, self, async () => {
     await removeLeftovers(client)
+    const session = { ...systems, journal: await Journal.open(client, engine.socketPath) }
+    if (!options.dryRun) await forgetAbandoned(session)
     await (options.rollback ? goBack : goForward)(session, options)
   })
+}
+
+/** Drops the entries of unfinished services that Swarm has lost, or has never stopped. `doctor` would report them forever. */
+async function forgetAbandoned({ engine, journal }: Session): Promise<void> {
+  const unfinished = [...journal.entries].filter(([, { record }]) => record.phase !== 'moved')
+  if (unfinished.length === 0) return
+  const specs = new Map((await engine.json<SwarmService[]>('/services')).map(({ Spec }) => [Spec.Name, Spec]))
+  const abandoned = unfinished.filter(([name, { isStopping }]) =>
+    !specs.has(name) || (isStopping === true && recordOf(specs.get(name)!) === null)
+  )
+  if (abandoned.length > 0) await journal.write(abandoned.map(([name]) => [name, null]))
 }
 
 async function goForward(session: Session, options: RunOptions): Promise<void> {
@@ -34,11 +54,14 @@ async function goForward(session: Session, options: RunOptions): Promise<void> {
   if (plan === null) return session.report('Nothing to migrate')
   if (!await review(session, plan, options, 'The services are down from their stop until they run in tapmesh.')) return
   const back = ['tapmesh migrate --rollback', ...options.names.map(shellWord)].join(' ')
-  await advising('no further service was stopped; run the command again to continue', prepare(session, plan))
+  await advising(options, 'no further service was stopped; run the command again to continue', prepare(session, plan))
   for (const group of plan.groups) {
-    await advising(`these services may be down: ${group.services.map(({ spec }) => spec.Name).join(', ')}; run the `
-      + `command again to continue, or \`${back}\` to return to Swarm`, moveGroup(session, plan, group))
+    await advising(options,
+      `these services may be down: ${group.services.map(({ spec }) => spec.Name).join(', ')}; run the `
+        + `command again to continue, or \`${back}\` to return to Swarm`, moveGroup(session, plan, group))
   }
+  for (const member of plan.retried) await retry(session, member)
+  for (const member of plan.retried) await waitUntilRunning(session, member)
   session.report(`Done. Swarm keeps the stopped services and their volumes; to return to them, run: ${back}`)
 }
 
@@ -46,7 +69,8 @@ async function goBack(session: Session, options: RunOptions): Promise<void> {
   const plan = await planRollback(session, options.names)
   if (plan === null) return session.report('Nothing to roll back')
   if (!await review(session, plan, options, 'The services are down from their removal until they run in Swarm.')) return
-  await advising('the services may be down; run the command again to continue', rollBack(session, plan))
+  await advising(options, 'the services may be down, and nodes of the Swarm paused; run the command again to continue',
+    rollBack(session, plan))
 }
 
 /** Prints a plan. @returns whether to carry it out @throws ConflictError if it has problems, or the user declines */
@@ -62,7 +86,8 @@ async function review({ report }: Session, { notes, problems, steps }: Findings,
   return !dryRun
 }
 
-async function advising(advice: string, work: Promise<void>): Promise<void> {
+async function advising({ onAdvice }: RunOptions, advice: string, work: Promise<void>): Promise<void> {
+  onAdvice(advice)
   try {
     await work
   } catch (error) {

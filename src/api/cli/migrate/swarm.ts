@@ -1,18 +1,22 @@
 // Reads the Swarm, and divides its services into the groups that move together.
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { compareText } from '../../../base/text.ts'
+import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import type { Client } from '../../client.ts'
 import { type Engine, namedVolumesOf, networksOf, type SwarmContent, type SwarmNetwork, type SwarmNode,
   type SwarmService, type SwarmTask } from './engine.ts'
 import type { Nodes } from './jobs.ts'
+import type { Journal } from './journal.ts'
 
 export const STACK_LABEL = 'com.docker.stack.namespace'
 
 /** The two systems, and the user. */
-export type Session = Readonly<{ client: Client; engine: Engine; nodes: Nodes; report: (line: string) => void }>
+export type Systems = Readonly<{ client: Client; engine: Engine; nodes: Nodes; report: (line: string) => void }>
+export type Session = Systems & Readonly<{ journal: Journal }>
 
 export type Swarm = Readonly<{
   tunnelPort: number
+  pool: SubnetPool
   nodes: readonly SwarmNode[]
   services: readonly SwarmService[]
   tasks: readonly SwarmTask[]
@@ -21,7 +25,10 @@ export type Swarm = Readonly<{
   configs: readonly SwarmContent[]
 }>
 
-type Info = { Swarm?: { ControlAvailable?: boolean; Cluster?: { DataPathPort?: number } } }
+type Info = {
+  Swarm?: { ControlAvailable?: boolean;
+    Cluster?: { DataPathPort?: number; DefaultAddrPool?: string[] | null; SubnetSize?: number } }
+}
 
 export async function readSwarm({ client, engine }: Pick<Session, 'client' | 'engine'>): Promise<Swarm> {
   const { Swarm: info } = await engine.json<Info>('/info')
@@ -46,6 +53,8 @@ export async function readSwarm({ client, engine }: Pick<Session, 'client' | 'en
   }
   return {
     tunnelPort: info.Cluster?.DataPathPort || 4789,
+    pool: { ranges: info.Cluster?.DefaultAddrPool ?? DEFAULT_POOL.ranges,
+      subnetSize: info.Cluster?.SubnetSize || DEFAULT_POOL.subnetSize },
     nodes: nodes.toSorted((a, b) => compareText(a.Description.Hostname, b.Description.Hostname)),
     services: services.toSorted((a, b) => compareText(a.Spec.Name, b.Spec.Name)),
     tasks: await engine.json('/tasks'),

@@ -5,6 +5,8 @@ import { ConflictError } from '../../../base/errors.ts'
 export const POLL_MS = 200
 /** For a step that only needs daemons to react. */
 export const REACTION_MS_MAX = 60_000
+/** For the tasks of a service to become ready. */
+export const START_MS_MAX = 600_000
 
 /** @param obstacle describes what is still missing, or returns undefined @throws ConflictError with that text */
 export async function waitFor(obstacle: () => Promise<string | undefined>, timeoutMs = REACTION_MS_MAX): Promise<void> {

@@ -36,6 +36,7 @@ export const CHECKS_ZH: Readonly<Record<CheckId, string>> = {
   tasks: '有运行中的任务失去了进程或网络，或未监听发布的端口',
   volumes: '有节点保留着卷的旧副本',
   changes: '有更改被并发更改覆盖',
+  migration: '迁移未完成，或有服务同时在两个系统中运行',
   names: '上游 DNS 服务器无响应',
   config: '配置文件无效',
   certificate: '节点证书未及时续期',

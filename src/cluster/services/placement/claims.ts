@@ -3,6 +3,7 @@
 import { compareText } from '../../../base/text.ts'
 import type { ServiceFact, TaskFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
+import { isRetried } from './origins.ts'
 import { recentRestarts } from './restarts.ts'
 import type { RolloutRow, ServiceTaskRow } from '../rows.ts'
 import { isLive, isMoving, lastSide, replaceOrder } from '../slots.ts'
@@ -85,7 +86,7 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
   const { ended, handover, holder, lost, slot } = state
   const before = [...ended, ...lost, ...holder === null ? [] : [holder]]
   const last = ended[0]
-  const isSame = last !== undefined && isOfGeneration(last, service)
+  const isSame = last !== undefined && isOfGeneration(last, service) && !isRetried(service, last)
   // Later than all before it, also when this node's clock is behind.
   const claimedAt = Math.max(wallMs, ...before.map(task => task.claimedAt + 1))
   const restarts = isSame && recentRestarts(service, last, last.state === 'shutdown' ? undefined : claimedAt)
@@ -120,8 +121,8 @@ export const LOST = 'task was lost while the daemon was not running'
 export const UNHEALTHY = 'unhealthy'
 
 /** The node on which the task of a slot was last. */
-export function homeOf({ ended, holder, leaving }: SlotState): string | null {
-  return (holder ?? leaving[0] ?? lastOf(ended))?.node ?? null
+export function homeOf({ origins }: ServiceFact, { ended, holder, leaving, slot }: SlotState): string | null {
+  return (holder ?? leaving[0] ?? lastOf(ended) ?? origins?.[slot])?.node ?? null
 }
 
 /**

@@ -10,12 +10,14 @@ import { JobSlots } from './job-slots.ts'
 import { isJob } from '../jobs.ts'
 import { waitForLostTask } from './lost-tasks.ts'
 import { keeperOf, minorityReason, needsMajority } from './minority.ts'
+import { hasCompletedElsewhere } from './origins.ts'
 import { Placement } from './placement.ts'
-import { restartAfter } from './restarts.ts'
+import { COMPLETED, restartAfter } from './restarts.ts'
 import type { RolloutRow } from '../rows.ts'
 import { type NextTask, ServiceSlots, type Slot, type SlotPlan } from './slot-plans.ts'
 import { compareSlots, isWantedSlot, scaledSlots, wantedSlots } from '../slots.ts'
 import { isCurrent } from '../templates.ts'
+import { hasBegun } from './volume-homes.ts'
 import { VolumeMap } from './volume-map.ts'
 import type { VolumeFact } from '../volume-rows.ts'
 
@@ -233,7 +235,10 @@ export class Decider {
     } else {
       Object.assign(slot, NOTHING, service === undefined ? { holder: null, successor: null }
         : settleSlot(this.#circumstances(service), name, tasks))
-      if (slot.isWanted && isVacant(slot)) Object.assign(slot, { isVacant: true }, restartAfter(service!, slot.ended[0]))
+      if (slot.isWanted && isVacant(slot)) {
+        Object.assign(slot, { isVacant: true },
+          hasCompletedElsewhere(service!, name) ? COMPLETED : restartAfter(service!, slot.ended[0]))
+      }
     }
     this.#count(slot, 1)
     include(group.pending, slot, slot.isVacant && slot.delayMs !== null)
@@ -348,8 +353,15 @@ function stay(decider: Decider, service: ServiceFact, state: SlotState, moves: b
   const { placement } = decider
   const tied = decider.volumeMap.place(service, state, moves)
   if (tied !== null) return { ...tied, others: NOTHING.others }
-  const node = moves ? null : placement.stay(service, homeOf(state))
-  return node === null ? null : { node, others: placement.othersFor(service, node), reason: '' }
+  const home = moves ? null : homeOf(service, state)
+  // The data of such a slot may be in a bind mount, so a node that is slow or restarting keeps it.
+  const isFromElsewhere = home !== null && state.holder === null && state.lost.length === 0
+    && service.origins?.[state.slot] !== undefined && !state.ended.some(hasBegun)
+  const wait = isFromElsewhere ? placement.waitFor(home) : null
+  if (wait !== null) return { ...wait, others: NOTHING.others }
+  const node = placement.stay(service, home)
+  if (node === null) return null
+  return { node, others: isFromElsewhere ? NOTHING.others : placement.othersFor(service, node), reason: '' }
 }
 
 function spread(placement: Placement, service: ServiceFact, { slot }: SlotState): Place {

@@ -3,6 +3,7 @@ import { plural } from '../../../base/text.ts'
 import type { ServiceFact, TaskFact } from '../facts.ts'
 import type { ServiceTaskRow } from '../rows.ts'
 import { isOfGeneration } from '../templates.ts'
+import { isRetried } from './origins.ts'
 
 /** Of one slot so many ended tasks are kept, to be looked at. */
 export const HISTORY_TASKS = 5
@@ -19,22 +20,21 @@ export type Restart =
   /** Not until the service changes. */
   | Readonly<{ delayMs: null; reason: string }>
 
+export const COMPLETED: Restart = { delayMs: null, reason: 'task completed successfully' }
 const AT_ONCE: Restart = { delayMs: 0, reason: '' }
 /** Restarts in the same part of a window share an entry, which bounds the size of a task's row. */
 const WINDOW_PARTS = 32
 
 /** @param last the task that ended last in this slot */
-export function restartAfter(service: Pick<ServiceFact, 'generation' | 'spec'>,
+export function restartAfter(service: Pick<ServiceFact, 'generation' | 'origins' | 'spec'>,
   last: TaskFact | undefined): Restart {
-  if (last === undefined || last.state === 'shutdown') return AT_ONCE
+  if (last === undefined || last.state === 'shutdown' || isRetried(service, last)) return AT_ONCE
   const templates = [last.template, last.formerTemplate ?? last.template]
   if (!templates.some(template => isOfGeneration({ ...last, template }, service))) return AT_ONCE
   const { condition, maxAttempts } = service.spec.task.restart
   const delayMs = Math.max(service.spec.task.restart.delayMs, RESTART_DELAY_MIN_MS)
   if (condition === 'none') return { delayMs: null, reason: 'restart condition is "none"' }
-  if (condition === 'on-failure' && last.state === 'complete') {
-    return { delayMs: null, reason: 'task completed successfully' }
-  }
+  if (condition === 'on-failure' && last.state === 'complete') return COMPLETED
   const attempts = recentRestarts(service, last)?.reduce((sum, [, count]) => sum + count, 0) ?? last.attempt
   if (maxAttempts !== null && attempts >= maxAttempts) {
     return { delayMs: null, reason: `restart limit of ${plural(maxAttempts, 'attempt')} reached` }

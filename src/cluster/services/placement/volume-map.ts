@@ -104,7 +104,7 @@ export class VolumeMap {
     shared: readonly Copies[]): Choice | null {
     const placement = this.#placement
     const candidates = placement.candidatesFor(service)
-    const home = moves ? null : homeOf(state)
+    const home = moves ? null : homeOf(service, state)
     let reason = ''
     for (const wanted of [external, shared]) {
       const holders = wanted.map(copies => new Set(copies.map(({ node }) => node)))

@@ -8,6 +8,7 @@ import { VALUE_OCTETS_MAX } from '../../tables/rows.ts'
 import type { ClusterFacts, TaskFact } from '../facts.ts'
 import { withIdsOf, withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
+import { nextOrigins } from '../placement/origins.ts'
 import { nextSlots } from '../placement/scaling.ts'
 import { nextGivenUp } from '../placement/volume-rule.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
@@ -38,12 +39,17 @@ const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'w
 /** These depend on each other, and on the networks. */
 const ENDPOINT = ['endpointMode', 'ports'] as const
 
-/** What a manager derives from the state of the cluster for a version that it writes. `facts` has the version before it. */
+/**
+ * What a manager derives from the state of the cluster for a version that it writes. `facts` has the version before it.
+ * @param origins those that the request adds
+ */
 export function placementRecords(facts: ClusterFacts, id: string, next: Pick<ServiceRow, 'pins' | 'spec'>, wallMs: number,
-): Pick<ServiceRow, 'givenUp' | 'kept' | 'slots'> {
-  const slots = nextSlots(facts, id, next, wallMs)
+  origins?: ServiceRow['origins']): Pick<ServiceRow, 'givenUp' | 'kept' | 'origins' | 'slots'> {
+  // The origins of a new service name the slots 1 to N.
+  const slots = origins !== undefined && !facts.services.has(id) ? undefined : nextSlots(facts, id, next, wallMs)
   const service = { id, spec: next.spec, slots, version: 0, generation: 0 }
-  return { slots, kept: nextKept(facts, id, service), givenUp: nextGivenUp(facts, service, wallMs) }
+  return { slots, kept: nextKept(facts, id, service), givenUp: nextGivenUp(facts, service, wallMs),
+    origins: nextOrigins(facts, id, service, origins) }
 }
 
 export function creation({ rows }: Pick<ServiceTables, 'rows'>, id: string, spec: ServiceSpec, wallMs: number,
@@ -107,13 +113,13 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
 
 /** The next version keeps what the row records about policies, secrets, configs, volumes and slots. */
 function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const { awaitedPolicies, givenUp, kept, pins, slots, spec: { task } } = current
+  const { awaitedPolicies, givenUp, kept, origins, pins, slots, spec: { task } } = current
   // A rollback may return to a template that has the same effect under another ID.
   const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
   const next = isAlias ? { ...spec, task: aliasOf(task, spec.task) } : spec
   return { ...nextVersion(current, specRequiringPolicy(next, requiresPolicy(task)), wallMs),
     ...awaitedPolicies && { awaitedPolicies }, ...pins && { pins }, ...givenUp && { givenUp }, ...slots && { slots },
-    ...kept && { kept } }
+    ...kept && { kept }, ...origins && { origins } }
 }
 
 /** `task` with those options of `wanted` that replace no task. */
@@ -156,7 +162,7 @@ function serviceWrite(key: string, row: ServiceRow): Write {
 
 function previousWrite(id: string, row: ServiceRow): Write {
   return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined, pins: undefined,
-    givenUp: undefined, slots: undefined, kept: undefined })
+    givenUp: undefined, slots: undefined, kept: undefined, origins: undefined })
 }
 
 /** Whether the current version of a service has run, so that a rollback may return to it. */

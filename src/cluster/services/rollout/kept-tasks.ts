@@ -3,10 +3,10 @@
 // templates differ only in their placement, and in which slots a task is misplaced. All other tasks of those templates
 // are up to date, and their nodes give them the new ID. The misplaced ones are left to an ordinary rollout.
 import type { ClusterFacts, TaskFact } from '../facts.ts'
-import { FORMER_IDS_MAX, previousKey, type ServiceRow, type ServiceTemplate } from '../rows.ts'
+import { FORMER_IDS_MAX, previousKey, type ServiceRow } from '../rows.ts'
 import { compareSlots, isLive, isWantedSlot } from '../slots.ts'
 import { fits } from '../spec/constraints.ts'
-import { hasSameTasks } from '../spec/effect.ts'
+import { differsOnlyInPlacement, hasSameTasks } from '../spec/effect.ts'
 import { idsOf } from '../templates.ts'
 
 type Version = Pick<ServiceRow, 'slots' | 'spec'>
@@ -20,16 +20,13 @@ export function nextKept(facts: ClusterFacts, id: string, next: Version): Servic
   if (!facts.allows('keptTasks')) return undefined
   // Tasks of the previous version still run if the last update did not complete.
   const alike = [before, facts.rows.get(previousKey(id))].flatMap(row =>
-    row !== undefined && hasSameTasks(anywhere(task), anywhere(row.spec.task))
+    row !== undefined && differsOnlyInPlacement(task, row.spec.task)
       ? [...idsOf(row.spec.task), ...row.kept?.templates ?? []]
       : []
   )
   const templates = [...new Set(alike)].filter(one => !idsOf(task).includes(one)).slice(0, FORMER_IDS_MAX)
   return templates.length === 0 ? undefined : { templates, misplaced: misplacedSlots(facts, id, next, templates) }
 }
-
-const anywhere = (task: ServiceTemplate): ServiceTemplate => ({ ...task, constraints: [], placementPrefs: undefined,
-  maxReplicasPerNode: undefined })
 
 /** The slots whose tasks do not meet the constraints, or exceed the limit of their node. */
 function misplacedSlots(facts: ClusterFacts, id: string, next: Version, templates: readonly string[]): string[] {

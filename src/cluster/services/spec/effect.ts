@@ -104,3 +104,10 @@ function canonical(value: unknown): string {
       ? item
       : Object.fromEntries(Object.entries(item).sort(([a], [b]) => compareText(a, b))))
 }
+
+/** Whether a task of one template could stand for one of the other, on a node that both allow. */
+export function differsOnlyInPlacement(a: ServiceTemplate, b: ServiceTemplate): boolean {
+  const anywhere = (task: ServiceTemplate): ServiceTemplate => ({ ...task, constraints: [], placementPrefs: undefined,
+    maxReplicasPerNode: undefined })
+  return hasSameTasks(anywhere(a), anywhere(b))
+}

@@ -41,6 +41,12 @@ export function digestOf(name: string): string {
   return name.split('@')[1] ?? ''
 }
 
+/** A copy of an image loses its digest. With this tag, it still stands for a reference that has one. */
+export function copyTagOf(reference: string): string | null {
+  const [, hex] = digestOf(reference).split(':')
+  return hex === undefined ? null : `localhost/copied:${hex}`
+}
+
 /** The form in which Docker shows a service's image: "nginx:latest@sha256:…". */
 export function withDigest(name: string, { reference }: Readonly<{ reference: string }>): string {
   const digest = digestOf(reference)

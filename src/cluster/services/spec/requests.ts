@@ -8,7 +8,7 @@ import { ALLOW_EXPECTED, ALLOWED_CIDRS_MAX, allowedCidr } from './port-allow.ts'
 import { hostIpProblem } from './port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { resourcesChange } from './resources.ts'
-import { REPLICAS_MAX } from '../rows.ts'
+import { REPLICAS_MAX, slotOrigin } from '../rows.ts'
 import { linuxCapabilities, serviceOptions, type ServiceOptions } from './task-options.ts'
 import { orImage, taskTemplate } from './task-template.ts'
 
@@ -97,6 +97,9 @@ export const pinnedShape = z.strictObject({
 })
 export type Pinned = z.output<typeof pinnedShape>
 
+export const requestedOrigins = z.record(z.string().min(1).max(25), slotOrigin.omit({ retries: true }).strict())
+  .describe('For a service that has run in another system: where its slots ran, by number, or by node ID if it is global')
+
 export const serviceInput = z.strictObject({
   name: z.string().optional().describe('Default: a generated name'),
   labels: labels.default({}),
@@ -150,6 +153,7 @@ export const serviceChange = z.strictObject({
   capDrop: linuxCapabilities('ALL', 'RESET')
     .describe('Drops capabilities, or removes added ones; "RESET": none dropped'),
   force: z.boolean().describe('Replace the tasks even if nothing changed'),
+  retry: z.boolean().describe('Start the slots again that have failed and used up their restart attempts'),
 }).partial()
 export type ServiceChange = z.output<typeof serviceChange>
 

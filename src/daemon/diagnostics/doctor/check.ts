@@ -7,6 +7,7 @@ import type { Ingress } from '../../network/ingress/ingress.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { Cluster } from '../../orchestrator/membership/cluster.ts'
 import type { Services } from '../../orchestrator/services/services.ts'
+import type { Secrets } from '../../runtime/secrets/secrets.ts'
 import type { TaskCgroups } from '../../runtime/tasks/cgroups.ts'
 import type { StatusView } from '../status/views.ts'
 import { type CheckId, definitionOf, type Severity } from './definitions.ts'
@@ -23,6 +24,7 @@ export type DoctorParts = Shared & Readonly<{
   status: StatusView
   cluster: Cluster
   services: Services
+  secrets: Pick<Secrets, 'config' | 'list'>
   cgroups: Pick<TaskCgroups, 'threadsOf'>
   floating: Pick<FloatingAddresses, 'problems'>
   ingress: Pick<Ingress, 'failure' | 'ipv6Problem' | 'ports' | 'published'>

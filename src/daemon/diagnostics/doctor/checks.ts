@@ -20,6 +20,7 @@ import { hostAccess } from './checks/host-access.ts'
 import { hostLimits } from './checks/host-limits.ts'
 import { leftovers } from './checks/leftovers.ts'
 import { majority } from './checks/majority.ts'
+import { migration } from './checks/migration.ts'
 import { names } from './checks/names.ts'
 import { nodes } from './checks/nodes.ts'
 import { ports } from './checks/ports.ts'
@@ -43,5 +44,5 @@ export const CHECKS: readonly Check[] = [
   requirements, status, disks, nodes, majority, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
   firewall, forwarding, returnWay, rules, ports, floating, subnets, addresses, hostAccess, sources, dockerSocket,
   clocks, tables, generation, background, buffers, flows, hostLimits,
-  services, tasks, volumes, changes, names, config, certificate, versions, leftovers,
+  services, tasks, volumes, changes, migration, names, config, certificate, versions, leftovers,
 ]

@@ -136,6 +136,9 @@ export const DOCTOR_CHECKS = [
     description: 'Reports each object whose change a concurrent change on another manager has replaced, until the '
       + 'change is repeated or a week has passed, and services '
       + 'whose secret or config was removed or replaced in that way.' },
+  { id: 'migration', severity: 'error', scope: 'cluster', title: 'each migrated service runs in one system',
+    description: 'Reports a migration from Swarm or a rollback that has not finished, and a migrated service that runs in '
+      + 'Swarm again.' },
   { id: 'names', label: 'dns', severity: 'error', scope: 'node',
     title: 'upstream DNS servers respond',
     description: 'Queries the servers in `/etc/resolv.conf` once a task\'s external lookup has failed; only warns if '

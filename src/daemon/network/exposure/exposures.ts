@@ -103,7 +103,7 @@ export class Exposures implements HostFeature {
     const { changes, networks, reconciler } = this.#parts
     const view = await changes.run(() => networks.create(spec))
     if (view.driver === 'bridge') await reconciler.settled() // the host gets its gateway address
-    if (spec.expose !== true) return view
+    if (spec.expose !== true || spec.dryRun === true) return view
     return this.expose(view.id).catch(async error => {
       await changes.runSurely(() => networks.remove(view.id)).catch(() => {})
       throw error

@@ -88,6 +88,7 @@ export class Networks {
     const { state } = this.#parts
     const spec = asked.ingress === true ? ingressSpecOf(asked, state.link === null ? 0 : Math.max(1, state.link.records.nodes.size)) : asked
     const warnings = [`the ingress network is always named "${spec.name}"; "${asked.name}" is an alias for it`]
+    if (asked.dryRun === true) return this.view(this.#planNew(spec, ofHost, this.#displacedBy(spec)))
     const cluster = this.#clusterOf(spec)
     if (cluster !== null) {
       return cluster.change(() => {

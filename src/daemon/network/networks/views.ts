@@ -96,6 +96,7 @@ export interface VtepEntryView extends z.output<typeof vtepEntryShape> {}
 
 export type NetworkSpec = {
   name: string
+  dryRun?: boolean | undefined
   subnet?: string | undefined
   /** Of an overlay. */
   ipRange?: string | undefined

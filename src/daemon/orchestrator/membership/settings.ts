@@ -3,7 +3,7 @@ import { ConflictError, UsageError } from '../../../base/errors.ts'
 import { BACKDATE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { removalWarning } from '../../../cluster/services/placement/node-removal.ts'
 import { formatPem } from '../../../cluster/identity/certificates.ts'
-import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
+import { DEFAULT_POOL, type SubnetPool, subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
 import { HISTORY_TASKS } from '../../../cluster/services/placement/restarts.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { KEY_SETTINGS, type SettingsRow } from '../../store/records/cluster-rows.ts'
@@ -52,7 +52,10 @@ export async function updateSettings(life: ClusterLink & { trust: ClusterTrust; 
     }
     const { onPartition } = change
     if (onPartition === 'majority') checkCanSwitch(life)
-    return { writes: [settingsWrite(life, { labels: change.labels ?? labels, ...onPartition && { onPartition } }, wallMs),
+    if (change.pool !== undefined) requireFeature(life.records, 'addressPool', 'an address pool')
+    const fields = { labels: change.labels ?? labels, ...onPartition && { onPartition },
+      ...change.pool && { pool: subnetPoolOf(change.pool.ranges, change.pool.subnetSize) } }
+    return { writes: [settingsWrite(life, fields, wallMs),
       ...change.rotateTokens.length > 0 ? [life.trust.keys.rotateSecrets(change.rotateTokens)] : []] }
   }, { what: 'update the cluster' })
 }
@@ -70,8 +73,8 @@ function checkCanSwitch({ records }: ClusterLink): void {
 }
 
 /** The next version of the settings, with these fields changed. */
-export function settingsWrite({ records }: ClusterLink, change: Partial<Omit<SettingsRow, 'pool'> & { pool: SubnetPool }>,
-  wallMs: number): Write {
+export function settingsWrite({ records }: ClusterLink,
+  change: Partial<Omit<SettingsRow, 'pool'> & { pool: SubnetPool | undefined }>, wallMs: number): Write {
   const { labels = {}, maxLevel, onPartition, pool, version = 1 } = records.settings.get(KEY_SETTINGS) ?? {}
   const row = { version: version + 1, updatedAt: wallMs, labels, maxLevel, onPartition, pool, ...change }
   return { table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow(row) }

@@ -225,7 +225,8 @@ export type SettingsView = Readonly<{
 }>
 /** It is refused if the settings have another `version`. A field that is absent stays. */
 export type SettingsChange = Readonly<{
-  version?: number; labels?: Record<string, string> | undefined; onPartition?: OnPartition; rotateTokens: readonly NodeRole[]
+  version?: number; labels?: Record<string, string> | undefined; onPartition?: OnPartition | undefined
+  pool?: SubnetPool | undefined; rotateTokens: readonly NodeRole[]
 }>
 export type JoinSpec = AddressSpec & { token?: string | undefined; seeds: string[] }
 

@@ -1,4 +1,5 @@
 // The volumes of all nodes, and the services that would lose their data with each.
+import { DECLARED_USE_MS } from '../../../cluster/services/volume-rows.ts'
 import { compareText } from '../../../base/text.ts'
 import type { ClusterFacts } from '../../../cluster/services/facts.ts'
 import { volumeUsers } from '../../../cluster/services/placement/volume-users.ts'
@@ -14,6 +15,7 @@ export function clusterVolumes(facts: ClusterFacts, all = false): ClusterVolumeV
       node: { id: volume.node, name: facts.nodes.get(volume.node)?.name ?? volume.node },
       services: [...(users.get(volume) ?? [])].sort(),
       ...volume.storage && { storage: volume.storage },
+      ...all && Object.values(volume.uses).some(atMs => atMs > DECLARED_USE_MS) && { isUsed: true as const },
     }))
     .sort((a, b) => compareText(a.name, b.name) || compareText(a.node.name, b.node.name))
 }

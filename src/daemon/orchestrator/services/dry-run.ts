@@ -7,6 +7,7 @@ import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts
 import { PlannedServices } from '../../../cluster/services/service-index.ts'
 import { hasSameEffect } from '../../../cluster/services/spec/effect.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
+import { checkedOrigins } from './origins.ts'
 import { type PlanFacts, planService } from './plan.ts'
 import type { AcceptedService, ServiceProblem, ServicesCheck } from './views.ts'
 
@@ -40,6 +41,7 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
         ? { ...pinned, reference: before.task.image! } : pinned
       const isChanged = before === undefined || isJob({ spec })
         || !hasSameEffect(planService(name, { ...input, image: recorded }, now, before), before)
+      checkedOrigins(spec, input.origins, now)
       services.put(serviceIdOf(name), spec)
       accept({ service: name, isChanged, warnings: [...ignored, ...await checkOnNodes(spec, before)] })
     } catch (error) {

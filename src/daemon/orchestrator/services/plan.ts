@@ -35,7 +35,7 @@ import {
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
-  serviceIdOf, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
+  serviceIdOf, type ServiceRow, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { checkLength, decodedSpec } from '../../../cluster/services/service-codec.ts'
 import type { IndexedService, ServiceLookup } from '../../../cluster/services/service-index.ts'
@@ -79,7 +79,7 @@ export type PlanFacts = Pick<VipFacts, 'userOf' | 'warn'> & Readonly<{
 /** An image as all nodes are to have it. `name`: as people say it. */
 export type ServiceImage = Readonly<{ name: string; reference: string; pullsTag?: true | undefined }>
 /** A request with what only the Docker API adds. */
-export type ForcibleInput = ServiceInput & {
+export type ForcibleInput = ServiceInput & Pick<ServiceRow, 'origins'> & {
   /** A value above the service's counter replaces the tasks. */
   force?: number | undefined
   /** Gives the `submitted` field of the planned specification. */
@@ -101,14 +101,15 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
   }
   checkNameCase('service', name, similar)
   const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health,
-    maxConcurrent, describe, ...task } = input
+    maxConcurrent, describe, origins: _, ...task } = input
   if (before !== undefined && mode !== shownMode(before)) {
     throw new ConflictError(`service "${name}" cannot change mode from ${shownMode(before)} to ${mode}; `
       + 'remove it first', { name })
   }
   const { hasHost, others: networks } = splitHostNetwork(withoutBridge(task.networks, facts.networks), facts.networks)
   const spec = checked({
-    name, labels, endpointMode, ports, update, rollback, scheduler, weights,
+    name, labels, endpointMode, update, rollback, scheduler, weights,
+    ports: withChosenNumbers(ports, before?.ports ?? []),
     mode: isGlobalMode(mode) ? 'global' : 'replicated',
     replicas: isGlobalMode(mode) ? replicas : replicas ?? (maxConcurrent || 1),
     task: {
@@ -502,6 +503,15 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port
     return { protocol, mode, published, target, source, ...present({ hostIp, family, allow }) }
   })
+}
+
+/** As in Swarm, a port that names no number keeps the one that it has from this range, whoever has chosen it. */
+function withChosenNumbers(ports: readonly PortInput[], before: readonly PublishedPort[]): PortInput[] {
+  const keyOf = ({ mode, protocol, target }: PortInput): string => `${mode} ${target}/${protocol}`
+  const taken = new Set(ports.filter(hasNumber).map(numberOf))
+  const spare = Map.groupBy(before.filter(port => port.published >= PORT_CHOSEN_MIN && port.published <= PORT_CHOSEN_MAX
+    && !taken.has(numberOf(port)) && taken.add(numberOf(port))), keyOf)
+  return ports.map(port => ({ ...port, published: port.published ?? spare.get(keyOf(port))?.shift()?.published }))
 }
 
 function hasNumber(port: PortInput): port is PortInput & HostPort {

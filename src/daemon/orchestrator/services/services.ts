@@ -40,6 +40,7 @@ import { dryRun } from './dry-run.ts'
 import { featureLevelView, setMaxLevel } from './feature-level.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { makeServiceName } from './names.ts'
+import { checkedOrigins, retriesOf } from './origins.ts'
 import {
   changeService, type ForcibleInput, planService, restoreService, type PlanFacts, type ServiceImage,
 } from './plan.ts'
@@ -160,11 +161,12 @@ export class Services {
         const id = serviceIdOf(creation.name)
         const ignored: string[] = []
         const spec = planService(creation.name, creation.input, { ...facts, services, warn: text => ignored.push(text) })
+        const origins = checkedOrigins(spec, creation.input.origins, facts)
         services.put(id, spec)
         const change = changes.creation(link.records.facts, id, spec, this.#clock.wallMs(),
           firstVersionIn(link.records, TABLE_SERVICE))
         const notes = [...creation.notes, ...ignored, ...this.#volumeWarnings(link, spec), ...this.#portWarnings(spec)]
-        return { ...creation, id, notes, spec, writes: this.#writesOf(link, change) }
+        return { ...creation, id, notes, spec, writes: this.#writesOf(link, change, false, origins) }
       })
       const claims = planned.flatMap(({ spec }) => claimsOf(spec))
       return { writes: planned.flatMap(({ writes }) => writes), claims, result: () => planned.map(creation => {
@@ -206,7 +208,7 @@ export class Services {
     link.checkDisk()
     return dryRun(check, this.#facts(link), async (spec, before) => {
       this.#checkLength(spec.name, encodeService(withPolicyMarks(firstVersion(spec, this.#clock.wallMs()), link.records)))
-      this.#checkPorts(spec, before)
+      if (check.ignoreBusyPorts !== true) this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
       return [...this.#volumeWarnings(link, spec), ...warningsOf(link.records, spec, before)]
     }, accept)
@@ -226,18 +228,20 @@ export class Services {
   /** @param version in every write: a ConflictError refuses it unless the service has this version */
   update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged> {
     return this.#change(which, { version, image: change.image, isCommandNew: change.command !== undefined,
+      retry: change.retry,
       isForced: () => change.force === true,
       planned: ({ spec }, image, facts) => changeService(spec, { ...change, image }, facts) })
   }
 
   /** Plans twice: to refuse before an image is pulled, and afterwards against the service as it is then. */
-  async #change(which: string, { image: name, isCommandNew, isForced, known, planned, renews, version }: Readonly<{
+  async #change(which: string, { image: name, isCommandNew, isForced, known, planned, renews, retry, version }: Readonly<{
     version: number | undefined
     image: string | undefined
     known?: PinnedImage | undefined
     isCommandNew: boolean
     isForced: (service: NamedService) => boolean
     renews?: boolean
+    retry?: boolean | undefined
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
     const link = this.#managing('update services')
@@ -261,11 +265,12 @@ export class Services {
       checkUndoesNothing(base.spec, service.spec, spec)
       const tables = serviceTables(link.records)
       const isUpdate = isJob(service) || !hasSameEffect(spec, service.spec)
+      const retries = retry === true ? retriesOf(link.records.facts, service.id) : undefined
+      const isRenewed = renews === true || retries !== undefined || !isSameSpec(spec, service.spec)
       const next = isUpdate ? changes.update(tables, service.id, spec, this.#clock.wallMs(), isForced(base))
-        : renews === true || !isSameSpec(spec, service.spec) ? changes.renewal(tables, service.id, spec, this.#clock.wallMs())
-        : null
+        : isRenewed ? changes.renewal(tables, service.id, spec, this.#clock.wallMs()) : null
       const left = this.#volumeWarnings(link, spec)
-      const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base))
+      const writes = next === null ? [] : this.#writesOf(link, next, isUpdate && isForced(base), retries)
       return { writes, claims: [service.spec, spec].flatMap(claimsOf), result: () => {
         if (isUpdate) this.#tell(service, next!.row, 'service updated')
         return { service: writtenView(link, service.id, writes) ?? serviceView(link.records, service), ...pinned && { pinned },
@@ -444,13 +449,14 @@ export class Services {
    * @param isForced the service no longer waits for policies that this manager does not have
    * @throws LimitError when a row would be too long
    */
-  #writesOf(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false): Write[] {
+  #writesOf(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false,
+    origins?: ServiceRow['origins']): Write[] {
     const { records } = link
     const id = serviceIdOf(row.spec.name)
     // The pins may take the row over 4 KiB.
     const pins = clusterLevel(clusterLevels(records)) < FEATURES.largeRows ? undefined
       : nextPins(row.spec.task, existingRow(records.facts.rows, id), records.contents)
-    const placed = changes.placementRecords(records.facts, id, { spec: row.spec, pins }, this.#clock.wallMs())
+    const placed = changes.placementRecords(records.facts, id, { spec: row.spec, pins }, this.#clock.wallMs(), origins)
     const marked = withPolicyMarks({ ...row, pins, ...placed, ...isForced && { awaitedPolicies: undefined } }, records, true)
     const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
       ? { ...write, value: encodeService(marked) } : write)

@@ -7,6 +7,7 @@ import { restartingSlots } from '../../../cluster/services/crashes.ts'
 import { withDigest } from '../../../cluster/services/spec/image-names.ts'
 import { currentPlans } from '../../../cluster/services/placement/current-plans.ts'
 import { deciderOf } from '../../../cluster/services/placement/decide.ts'
+import { completedElsewhere, hasCompletedElsewhere } from '../../../cluster/services/placement/origins.ts'
 import type { ClusterFacts, TaskFact } from '../../../cluster/services/facts.ts'
 import { isJob, iterationOf, type Outcomes } from '../../../cluster/services/jobs.ts'
 import { existingServices } from '../../../cluster/services/removals.ts'
@@ -41,7 +42,8 @@ export function serviceView(records: ClusterRecords, service: NamedService): Ser
   const rollout = records.rollouts.get(id)
   const previous = records.services.get(previousKey(id))
   const tasks = tasksOf(records, id).filter(task => !task.isHidden && !records.absentTasks.has(task.id))
-  const completed = new Set(tasks.filter(task => task.state === 'complete').map(one => one.slot))
+  const completed = new Set([...completedElsewhere(service),
+    ...tasks.filter(task => task.state === 'complete').map(one => one.slot)])
   return {
     id, name, version, generation, spec: shownSpec(spec),
     createdAt: moment(service.createdAt),
@@ -105,7 +107,13 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService)
   const shown = tasksOf(records, service.id)
     .filter(task => isLive(task) || !unwanted.has(task.slot) || isHistory(task))
     .map(task => taskView(service, task, records))
-  return [...shown, ...waiting].sort(bySlotAndAge)
+  const completed = plans.filter(plan => plan.isWanted && hasCompletedElsewhere(service, plan.slot))
+    .map((plan): ServiceTaskView => {
+      const { node } = service.origins![plan.slot]!
+      return { ...waitingView(service, plan), state: 'complete', desired: 'shutdown', error: '', exitCode: 0,
+        node: node === undefined ? null : { id: node, name: records.facts.nodes.get(node)?.name ?? node } }
+    })
+  return [...shown, ...waiting, ...completed].sort(bySlotAndAge)
 }
 
 /** The tasks of a job, and an entry for each finished slot whose task was removed with its node. */
@@ -152,7 +160,7 @@ function jobStatus(facts: ClusterFacts, id: string): Pick<ServiceView, 'complete
 }
 
 /** The plans of a service as if it were the only one. Other services and nodes matter only to a slot that needs a node. */
-function slotsAlone({ nodes, nodesLacking, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
+export function slotsAlone({ nodes, nodesLacking, rollouts, services, tasksOf }: ClusterFacts, id: string): ServiceSlots {
   const [rollout, service, tasks] = [rollouts.get(id), services.get(id)!, [...tasksOf(id).values()]]
   const [older] = nodesLacking('standby').keys()
   const ids = service.spec.mode === 'global' ? nodes.keys()

@@ -2,7 +2,7 @@
 // nothing here is a live object.
 import { z } from 'zod'
 import {
-  type HealthCheck, type PublishedPort, rolloutRow, TASK_STATES, type UpdatePolicy,
+  type HealthCheck, type PublishedPort, rolloutRow, type ServiceRow, TASK_STATES, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import { shownShape, type ShownSpec } from '../../../cluster/services/shown-spec.ts'
 import { count, portShape, time } from '../../common/view-parts.ts'
@@ -112,8 +112,9 @@ export interface ServiceRebalanced extends z.output<typeof rebalancedShape> {}
 
 /** Services to create or replace, after the other objects were created and those in `remove` were removed. */
 export type ServicesCheck = {
-  services: (ServiceInput & { name: string })[]
+  services: (ServiceInput & { name: string } & Pick<ServiceRow, 'origins'>)[]
   remove: string[]
+  ignoreBusyPorts?: boolean | undefined
   networks: ({ name: string; encrypted?: boolean | undefined }
     & Partial<Record<'gateway' | 'subnet' | 'subnet6', string | undefined>>)[]
   secrets: string[]

@@ -11,7 +11,7 @@ import { slotKey, slotOfKey } from '../../../cluster/services/placement/vacancie
 import { serviceIdOf, taskKey } from '../../../cluster/services/rows.ts'
 import { storageOf } from '../../../cluster/services/spec/volume-storage.ts'
 import { isKept } from '../../../cluster/services/templates.ts'
-import { SLOTS_LABEL, TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
+import { DECLARED_USE_MS, SLOTS_LABEL, TABLE_VOLUME, VOLUME_USES_MAX, volumeFactOf, volumeKey, type VolumeRow,
   type VolumeUses } from '../../../cluster/services/volume-rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -28,11 +28,10 @@ type Parts = Needs<'log' | 'loops' | 'state'>
 const mountedBy = ({ mounts }: TaskRecord): string[] =>
   mounts.flatMap(({ source, type }) => (type === 'volume' && source !== undefined ? [source] : []))
 
-/** They have the earliest time, so that the use of any other copy by a task counts more. */
 function declaredUses(labels: VolumeFacts['labels']): VolumeUses {
   return Object.fromEntries((labels[SLOTS_LABEL] ?? '').split(',').flatMap(entry => {
     const [, service, slot] = /^([\w-]+)\.(\d{1,4})$/.exec(entry) ?? []
-    return service === undefined ? [] : [[slotKey(serviceIdOf(service), slot!), 1]]
+    return service === undefined ? [] : [[slotKey(serviceIdOf(service), slot!), DECLARED_USE_MS]]
   }))
 }
 

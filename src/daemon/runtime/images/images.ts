@@ -7,7 +7,7 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
 import { hasRegistry, isInScope } from '../../../cluster/secrets/registry-logins.ts'
 import {
-  checkImageName, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
+  checkImageName, copyTagOf, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
 } from '../../../cluster/services/spec/image-names.ts'
 import { STAND_IN_RETRY_MS, standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { Exclusive } from '../../common/exclusive.ts'
@@ -130,7 +130,8 @@ export class Images {
 
   /** The references of services, of their previous specs, and of running pulls. */
   wanted(): string[] {
-    return [...serviceImages(this.#parts), ...this.#pulls.keys()]
+    const references = [...serviceImages(this.#parts)]
+    return [...references, ...references.flatMap(one => copyTagOf(one) ?? []), ...this.#pulls.keys()]
   }
 
   /** @throws ConflictError if wanted() may be incomplete */
@@ -415,10 +416,12 @@ export class Images {
   }
 
   async #ensure(reference: string, name: string): Promise<ImageFacts> {
-    try {
-      return await this.#preferReal(reference)
-    } catch (error) {
-      if (!(error instanceof PodmanError)) throw error
+    for (const local of [reference, copyTagOf(reference)]) {
+      try {
+        if (local !== null) return await this.#preferReal(local)
+      } catch (error) {
+        if (!(error instanceof PodmanError)) throw error
+      }
     }
     try {
       return await this.inspect(await this.pull(reference))

@@ -87,6 +87,7 @@ export class Secrets {
         ...version > 1 && { version } }
       checkRow(kind, row)
       const digest = keeperOf(link).digestOf(kind, name, content)
+      if (input.dryRun === true) return { writes: [], result: () => viewOf(link, kind, { ...row, digest, id }) }
       if (!keeperOf(link).retain(kind, name, digest)) return unstored
       return { writes: [{ table: kind, key: id, value: encodeRow({ ...row, digest }) }], result: () => {
         if (link.managers().length > 1) copied = keeperOf(link).isCopied(kind, name, digest, COPY_WAIT_MS)
@@ -108,6 +109,7 @@ export class Secrets {
       await keeperOf(link).put(kind, name, content)
       view = await link.change(plan)
     }
+    if (input.dryRun === true) return view
     await link.replicateContents()
     if (copied !== null && !await copied) {
       log.warn({ kind, name }, 'secret or config not yet replicated to another manager')

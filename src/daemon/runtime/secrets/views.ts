@@ -30,8 +30,9 @@ export type SecretInput = {
   templateDriver?: 'golang' | undefined
   /** Accept an existing object with the same content. */
   keep?: boolean
-  /** Replace one that has another content. Only for registry logins, which no task has as a file. */
+  /** Replace one that has another content. Only for those that no task has as a file. */
   replace?: boolean
+  dryRun?: boolean | undefined
 }
 
 export type SecretUpdate = {

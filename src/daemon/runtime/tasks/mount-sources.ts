@@ -97,14 +97,20 @@ async function checkSourcesRespond(mounts: readonly TaskMount[], node: string): 
     + 'check the server of its file system', { source })
 }
 
-function checkSource(mount: TaskMount, node: string): void {
+/** The checks of withMounts() for the sources of bind mounts, without creating one. @throws UsageError, AbsentError */
+export async function checkBindSources(mounts: readonly TaskMount[], node: string): Promise<void> {
+  await checkSourcesRespond(mounts, node)
+  for (const mount of mounts) if (!lacksDockerVolumes(mount)) checkSource(mount, node, () => {})
+}
+
+function checkSource(mount: TaskMount, node: string, create: (path: string, mode: number) => void = makeDirectory): void {
   const { createSource = false, source = '' } = mount
   if (!source.startsWith('/')) throw new UsageError(`invalid mount: source path "${source}" must be absolute`)
   if (pathExists(source)) return
   if (!createSource || isDockerSocketMount(mount)) {
     throw new UsageError(`invalid mount: bind source path does not exist on ${node}: ${source}`, { source })
   }
-  makeDirectory(source, SOURCE_MODE)
+  create(source, SOURCE_MODE)
 }
 
 /** Checks that the mount point exists and has the source's type. In a root file system, the runtime creates it. */

@@ -25,6 +25,7 @@ export const clusterVolumeShape = z.strictObject({
   node: z.strictObject({ id: z.string(), name: z.string() }),
   services: z.array(z.string()).describe('Names of the replicated services that keep data in this volume'),
   storage: z.enum(STORAGE_KINDS).optional().describe('Absent if the volume keeps its data on the node'),
+  isUsed: z.literal(true).optional().describe('With `all`: a task of a replicated service has started on it'),
 }).meta({ id: 'ClusterVolume' })
 /** A named volume of a node of the cluster. */
 export interface ClusterVolumeView extends z.output<typeof clusterVolumeShape> {}

@@ -116,7 +116,7 @@ export class ClusterRecords extends KindMaps {
       if (key === previousKey(id)) return
       const found = existingRow(facts.rows, id)
       facts.services.put(id, found && { id, spec: found.spec, version: found.version, generation: found.generation,
-        spreads: found.spreads, givenUp: found.givenUp, slots: found.slots, kept: found.kept })
+        spreads: found.spreads, givenUp: found.givenUp, slots: found.slots, kept: found.kept, origins: found.origins })
     })
   }
 

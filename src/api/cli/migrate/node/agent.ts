@@ -3,12 +3,15 @@ import type { Command } from 'commander'
 import { messageOf } from '../../../../base/errors.ts'
 import { clientOf } from '../../connect.ts'
 import { makeEngine } from '../engine.ts'
+import { checkStart } from './check.ts'
 import { release, takeOver } from './handover.ts'
 import { fetchImages } from './images.ts'
 import { inspect } from './inspect.ts'
 import { copySecrets, relaySecrets } from './secrets.ts'
+import { copyVolumes } from './volumes.ts'
 
-export const OPERATIONS = { inspect, fetchImages, copySecrets, relaySecrets, takeOver, release }
+export const OPERATIONS = { inspect, checkStart, fetchImages, copySecrets, relaySecrets, copyVolumes, takeOver,
+  release }
 
 export type Operation = keyof typeof OPERATIONS
 export type RequestOf<Name extends Operation> = Parameters<typeof OPERATIONS[Name]>[1]

@@ -18,6 +18,8 @@ export type Port = Readonly<{ protocol: 'tcp' | 'udp'; published: number }>
 
 export const SERVICE_ID_LABEL = 'com.docker.swarm.service.id'
 
+export const ANONYMOUS_VOLUME = /^[0-9a-f]{64}$/
+
 export const listContainers = (engine: Engine): Promise<EngineContainer[]> => engine.json('/containers/json?all=1')
 export const hasProcess = ({ State }: EngineContainer): boolean => !['created', 'exited', 'dead'].includes(State)
 export const nameOf = ({ Id, Names }: EngineContainer): string => Names[0]?.slice(1) ?? Id

@@ -3,34 +3,41 @@ import { createWriteStream } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import { ConflictError, messageOf } from '../../../../base/errors.ts'
+import { copyTagOf } from '../../../../cluster/services/spec/image-names.ts'
 import type { Host } from './host.ts'
 
-export type ImagesRequest = Readonly<{
-  /** From this node's engine. */
-  copy: readonly string[]
-  pull: readonly string[]
-}>
+/** Images that this node's engine has. One with a digest is pulled if possible, because only that keeps the digest. */
+export type ImagesRequest = Readonly<{ images: readonly Readonly<{ name: string; id: string }>[] }>
 
-export async function fetchImages({ client, engine, progress, scratch }: Host,
-  { copy, pull }: ImagesRequest): Promise<void> {
-  // podman seeks in an archive, so it must be a file.
-  const path = `${scratch}/image.tar`
-  for (const name of copy) {
-    progress(`Copying image ${name}`)
+export async function fetchImages(host: Host, { images }: ImagesRequest): Promise<void> {
+  const { client, progress } = host
+  for (const { id, name } of images) {
+    const tag = copyTagOf(name)
+    if (tag === null) {
+      await copyImage(host, name, name)
+      continue
+    }
+    progress(`Pulling image ${name}`)
     try {
-      await pipeline(await engine.stream(`/images/${name}/get`), createWriteStream(path, { mode: 0o600 }))
-      await client.loadImages(path)
+      await client.pullImage(name)
     } catch (error) {
-      throw new ConflictError(`cannot copy image ${name}: ${messageOf(error)}`)
-    } finally {
-      await rm(path, { force: true })
+      progress(`Warning: cannot pull it (${messageOf(error)})`)
+      await client.tagImage(await copyImage(host, name, id), tag)
     }
   }
-  const digests = (await client.images()).flatMap(image => image.digests)
-  for (const name of pull.filter(one => !digests.includes(one))) {
-    progress(`Pulling image ${name}`)
-    await client.pullImage(name).catch((error: unknown) => {
-      throw new ConflictError(`${messageOf(error)}; for a private registry, run \`tapmesh login\` on this node`)
-    })
+}
+
+/** @param source its name or ID in the engine @returns its name or ID in tapmesh */
+async function copyImage({ client, engine, progress, scratch }: Host, name: string, source: string): Promise<string> {
+  // podman seeks in an archive, so it must be a file.
+  const path = `${scratch}/image.tar`
+  progress(`Copying image ${name}`)
+  try {
+    await pipeline(await engine.stream(`/images/${source}/get`), createWriteStream(path, { mode: 0o600 }))
+    return (await client.loadImages(path))[0] ?? source
+  } catch (error) {
+    throw new ConflictError(`cannot copy image ${name}: ${messageOf(error)}`)
+  } finally {
+    await rm(path, { force: true })
   }
 }

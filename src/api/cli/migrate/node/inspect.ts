@@ -1,33 +1,32 @@
 // Collects what the plan must know about one node. It changes nothing.
-import { execFile } from 'node:child_process'
 import { existsSync, statfsSync } from 'node:fs'
 import { AbsentError, ApiError, NotFoundError } from '../../../../base/errors.ts'
-import { familiarName } from '../../../../cluster/services/spec/image-names.ts'
+import { copyTagOf, familiarName } from '../../../../cluster/services/spec/image-names.ts'
 import { filteredOut, legacyFilters, nftFilters } from '../../../../daemon/diagnostics/firewall/filters.ts'
 import { needsOf } from '../../../../daemon/diagnostics/firewall/needs.ts'
-import type { EngineVolume } from '../engine.ts'
 import { MIGRATION_LABEL } from '../record.ts'
-import { hasProcess, type Host, listContainers, nameOf, type Port, SERVICE_ID_LABEL, volumesOf } from './host.ts'
+import { ANONYMOUS_VOLUME, hasProcess, type Host, listContainers, nameOf, type Port, SERVICE_ID_LABEL,
+  volumesOf } from './host.ts'
+import { surveyVolumes, type VolumeReport } from './volumes.ts'
 
 /** Only the firewall's verdict on it matters, and no packet is sent. */
 const SAMPLE_TASK_ADDRESS = '172.18.0.3'
-const ANONYMOUS_VOLUME = /^[0-9a-f]{64}$/
 
-export type InspectRequest = Readonly<{ volumes: readonly string[]; images: readonly string[]; ports: readonly Port[] }>
+/** `isBrief`: without the volumes, which take long. */
+export type InspectRequest = Readonly<{ images: readonly string[]; ports: readonly Port[]; isBrief?: boolean }>
 
 export type NodeReport = Readonly<{
   /** The ID of this host in its Swarm; empty if it has no engine, or is in no Swarm. */
   swarmId: string
   tunnelPort: number
   freeBytes: number
-  /** `bytes` is measured only for the requested ones. Mount options are omitted, because they may hold passwords. */
-  volumes: { name: string; driver: string; device?: string | undefined; bytes: number; deviceFile: string }[]
+  volumes: VolumeReport[]
   ownVolumes: { name: string; migration?: string | undefined; device?: string | undefined }[]
   /** The requested images that the engine has. `own`: whether tapmesh has the same image under that name, or another. */
-  images: { name: string; bytes: number; own: 'same' | 'other' | 'none' }[]
+  images: { name: string; id: string; bytes: number; own: 'same' | 'other' | 'none' }[]
   /** `service` is the ID of a Swarm service. */
-  containers: { name: string; service?: string | undefined; isRunning: boolean; volumes: string[]; networks: string[];
-    hasAnonymousVolume: boolean }[]
+  containers: { name: string; service?: string | undefined; image?: string | undefined; isRunning: boolean;
+    volumes: string[]; networks: string[]; hasAnonymousVolume: boolean }[]
   /** Settings of its engine that tapmesh does not read. */
   engineSettings: string[]
   /** What its firewall would drop, and the commands that allow it. */
@@ -38,7 +37,8 @@ type EngineInfo = {
   Swarm?: { NodeID?: string }
   LoggingDriver?: string
   SecurityOptions?: string[] | null
-  RegistryConfig?: { Mirrors?: string[] | null; IndexConfigs?: Record<string, { Secure: boolean }> | null } | null
+  RegistryConfig?: { Mirrors?: string[] | null; InsecureRegistryCIDRs?: string[] | null;
+    IndexConfigs?: Record<string, { Secure: boolean }> | null } | null
 }
 
 export async function inspect(host: Host, request: InspectRequest): Promise<NodeReport> {
@@ -72,11 +72,12 @@ export async function inspect(host: Host, request: InspectRequest): Promise<Node
     ...own,
     swarmId,
     engineSettings: settingsOf(info!),
-    volumes: await volumesIn(host, request.volumes),
+    volumes: request.isBrief === true ? [] : await surveyVolumes(host),
     images: await imagesIn(host, request.images),
     containers: (await listContainers(engine)).map(container => ({
       name: nameOf(container),
       service: container.Labels?.[SERVICE_ID_LABEL],
+      image: container.ImageID,
       isRunning: hasProcess(container),
       volumes: volumesOf(container).filter(name => !ANONYMOUS_VOLUME.test(name)),
       networks: Object.keys(container.NetworkSettings?.Networks ?? {}),
@@ -87,6 +88,7 @@ export async function inspect(host: Host, request: InspectRequest): Promise<Node
 
 function settingsOf({ LoggingDriver = 'local', RegistryConfig, SecurityOptions }: EngineInfo): string[] {
   const hasRegistries = Boolean(RegistryConfig?.Mirrors?.length)
+    || RegistryConfig?.InsecureRegistryCIDRs?.some(cidr => !['127.0.0.0/8', '::1/128'].includes(cidr)) === true
     || Object.values(RegistryConfig?.IndexConfigs ?? {}).some(({ Secure }) => !Secure)
   return [
     ...['json-file', 'local'].includes(LoggingDriver) ? []
@@ -94,25 +96,6 @@ function settingsOf({ LoggingDriver = 'local', RegistryConfig, SecurityOptions }
     ...SecurityOptions?.includes('name=userns') ? ['userns-remap; copied files keep their remapped owners'] : [],
     ...hasRegistries ? ['mirrors or insecure registries; add them to /etc/containers/registries.conf'] : [],
   ]
-}
-
-async function volumesIn({ engine }: Host, measured: readonly string[]): Promise<NodeReport['volumes']> {
-  const { Volumes } = await engine.json<{ Volumes: EngineVolume[] | null }>('/volumes')
-  const volumes: NodeReport['volumes'] = []
-  for (const { Driver: driver, Mountpoint, Name: name, Options } of Volumes ?? []) {
-    if (ANONYMOUS_VOLUME.test(name)) continue
-    const device = Options?.['device']
-    const isMeasured = driver === 'local' && device === undefined && measured.includes(name)
-    const size = isMeasured ? await outputOf('du', '-sB1', Mountpoint) : ''
-    const deviceFile = isMeasured ? await outputOf('find', Mountpoint, '-type', 'b,c', '-print', '-quit') : ''
-    volumes.push({ name, driver, device, bytes: parseInt(size) || 0, deviceFile })
-  }
-  return volumes
-}
-
-/** Whatever its exit code: these programs fail if a file disappears meanwhile, and still print their result. */
-function outputOf(program: string, ...words: string[]): Promise<string> {
-  return new Promise(resolve => execFile(program, words, (_, text) => resolve(text.trim())))
 }
 
 async function imagesIn({ client, engine }: Host, names: readonly string[]): Promise<NodeReport['images']> {
@@ -128,7 +111,11 @@ async function imagesIn({ client, engine }: Host, names: readonly string[]): Pro
     const id = present.find(one =>
       one.names.some(tag => [familiarName(name), `localhost/${name}`].includes(familiarName(tag)))
     )?.id
-    images.push({ name, bytes: found.Size, own: id === undefined ? 'none' : found.Id.endsWith(id) ? 'same' : 'other' })
+    const hasDigest = present.some(({ digests, names: tags }) =>
+      digests.includes(name) || tags.includes(copyTagOf(name) ?? '')
+    )
+    images.push({ name, id: found.Id, bytes: found.Size,
+      own: hasDigest ? 'same' : id === undefined ? 'none' : found.Id.endsWith(id) ? 'same' : 'other' })
   }
   return images
 }

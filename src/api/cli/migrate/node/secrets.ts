@@ -23,17 +23,19 @@ const RELAY_IDLE_MS_MAX = 30_000
 const MESSAGE_BYTES_MAX = 1 << 20
 const STORED = 'stored'
 
-export type HeldSecret = Readonly<{ id: string; name: string; labels: Labels; container: string }>
+export type HeldSecret = Readonly<{ id: string; name: string; labels: Labels; container: string; isPresent: boolean }>
 export type Relay = Readonly<{ host: string; port: number }>
-export type SecretsRequest = Readonly<{ secrets: readonly HeldSecret[]; relay?: Relay | undefined }>
-type Content = Readonly<{ name: string; labels: Labels; data: string }>
+export type SecretsRequest = Readonly<{ secrets: readonly HeldSecret[]; dryRun: boolean; relay?: Relay | undefined }>
+type Content = Readonly<{ name: string; labels: Labels; data: string; dryRun: boolean }>
 
-export async function copySecrets(host: Host, { relay, secrets }: SecretsRequest): Promise<void> {
+export async function copySecrets(host: Host, { dryRun, relay, secrets }: SecretsRequest): Promise<void> {
+  const isManager = (await host.client.nodes()).some(({ role, self }) => self && role === 'manager')
   for (const secret of secrets) {
     const { labels, name } = secret
-    host.progress(`Copying secret ${name}`)
-    const content = { name, labels, data: (await readSecret(host, secret)).toString('base64') }
-    await (relay === undefined ? store(host.client, content) : send(relay, content))
+    if (!dryRun) host.progress(`Copying secret ${name}`)
+    const content = { name, labels, dryRun, data: (await readSecret(host, secret)).toString('base64') }
+    if (relay !== undefined) await send(relay, content)
+    else if (isManager || !dryRun) await store(host.client, content)
   }
 }
 
@@ -89,7 +91,8 @@ export function makeRelay(client: Client, names: readonly string[]): ReturnType<
       () => new LimitError('the secret is too large'))
     const content = parseJson(message.toString(), contentCreate)
     if (content === null || !names.includes(content.name)) return 'the manager does not expect this secret'
-    await store(client, { name: content.name, labels: content.labels, data: content.data })
+    await store(client, { name: content.name, labels: content.labels, data: content.data,
+      dryRun: content.dryRun === true })
     return STORED
   }
   return createServer({ allowHalfOpen: true }, socket => {

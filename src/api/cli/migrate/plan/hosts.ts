@@ -1,16 +1,17 @@
 // Pairs each Swarm node with the tapmesh node on the same host, and plans its labels and availability.
-import type { NodeUpdate, NodeView } from '../../../client.ts'
-import { hasEnded, type SwarmNode } from '../engine.ts'
+import type { NodeView } from '../../../client.ts'
+import { hasEnded, type Labels, type SwarmNode } from '../engine.ts'
 import type { NodeReport } from '../node/inspect.ts'
 import type { Swarm } from '../swarm.ts'
 import { type Findings, indented } from './findings.ts'
 
 export type PairedHost = Readonly<{
   swarm: SwarmNode
-  /** As it will be after `update`. */
+  /** As it will be, with its labels and availability. */
   node: NodeView
-  update: NodeUpdate | null
-  /** null: the node is drained in Swarm, and no job runs on it. */
+  labelsAdd: Labels
+  drains: boolean
+  /** null: the node is drained in Swarm, and no job can inspect it. */
   report: NodeReport | null
 }>
 
@@ -35,12 +36,12 @@ export function pairHosts(swarm: Swarm, nodes: readonly NodeView[], reports: Rea
     } else if (isDrained && swarm.tasks.some(task => task.NodeID === ID && !hasEnded(task))) {
       problems.push(`Swarm node ${name} is drained, but still has tasks; wait until they have stopped`)
     } else if (isDrained) {
-      notes.push(`node ${name}: it is drained in Swarm, so its volumes and images are not copied`)
-      return node === undefined ? [] : [pair(one, node, null, findings)]
+      return node === undefined ? [] : [pair(one, node, report?.swarmId === ID ? report : null, findings)]
     } else if (node === undefined) {
       problems.push(`Swarm node ${name} is not in the tapmesh cluster; install tapmesh there and join it`)
     } else if (report === undefined) {
-      problems.push(node.status === 'Ready'
+      problems.push(takesJobs(node) ? `tapmesh node ${node.name} runs an older release; upgrade it`
+        : node.status === 'Ready'
         ? `tapmesh node ${node.name} takes no tasks; run \`tapmesh node update --availability active ${node.name}\``
         : `tapmesh node ${node.name} is ${node.status.toLowerCase()}; start its daemon`)
     } else if (report.swarmId !== ID) {
@@ -72,9 +73,8 @@ function pair(swarm: SwarmNode, node: NodeView, report: NodeReport | null,
       `node ${node.name}: label ${key} is "${value}" in Swarm and "${node.labels[key]}" in tapmesh; make them equal`,
     )
   }
-  const drains = report === null && node.availability !== 'Drain'
+  const drains = Spec.Availability === 'drain' && node.availability !== 'Drain'
   if (added.length > 0) steps.push(`label node ${node.name}: ${added.map(entry => entry.join('=')).join(', ')}`)
-  if (drains) steps.push(`drain node ${node.name}`)
   if (Spec.Availability === 'pause') notes.push(`node ${node.name}: it is paused in Swarm, and stays active in tapmesh`)
   if (Spec.Role !== node.role)
     notes.push(`node ${node.name}: it is a ${Spec.Role} in Swarm and a ${node.role} in tapmesh`)
@@ -84,7 +84,8 @@ function pair(swarm: SwarmNode, node: NodeView, report: NodeReport | null,
     swarm,
     report,
     node: { ...node, labels: { ...node.labels, ...labelsAdd }, ...drains && { availability: 'Drain' } },
-    update: drains || added.length > 0 ? { labelsAdd, ...drains && { availability: 'drain' } } : null,
+    labelsAdd,
+    drains,
   }
 }
 

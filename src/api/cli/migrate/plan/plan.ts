@@ -1,167 +1,167 @@
 // Compares the Swarm with the cluster, and plans what is left to do. After an interruption, that is the remainder.
 import { makeObjectId } from '../../../../base/ids.ts'
-import { octetsText } from '../../../../base/text.ts'
-import type { Client, ContentCreate, NetworkCreate, NodeView } from '../../../client.ts'
+import { FEATURE_LEVEL, FEATURES } from '../../../../cluster/features/level.ts'
+import type { ContentCreate, NetworkCreate, NodeView, ServiceView } from '../../../client.ts'
 import { hasEnded, isJob, type SwarmService } from '../engine.ts'
-import type { VolumeCopy } from '../node/handover.ts'
+import { freshMember, type Member, recordedMember } from '../member.ts'
 import type { HeldSecret } from '../node/secrets.ts'
-import { firstRecord, recordOf, wasRestarted } from '../record.ts'
+import type { VolumeCopy } from '../node/volumes.ts'
+import { hasExhaustedSlots } from '../start.ts'
 import { groupsOf, isSelected, readSwarm, type Session, type Swarm } from '../swarm.ts'
+import { checkAnonymousVolumes, checkBeforeStop, checkSpace } from './checks.ts'
 import { type Findings, makeFindings } from './findings.ts'
 import { firewallFindings, type PairedHost, pairHosts, takesJobs } from './hosts.ts'
-import { type NodeImages, planConfigs, planImages, planNetworks, planSecrets } from './objects.ts'
-import { ingressPortsOf, type Member, memberOf, pinnedImage, type PlannedService, planService,
-  portsOf } from './services.ts'
-import { candidateVolumes, planVolumes } from './volumes.ts'
-
-/** An image is stored as an archive first, and then as layers. */
-const IMAGE_SPACE_FACTOR = 2
+import { type NodeImages, planImages } from './images.ts'
+import { planNetworks, planPool } from './networks.ts'
+import { planConfigs, planSecrets } from './objects.ts'
+import { pinnedImage, type PlannedService, planService, portsOf } from './services.ts'
+import { type PlannedCopy, planVolumes, withRealOptions } from './volumes.ts'
 
 export type Group = Readonly<{ services: readonly PlannedService[]; copies: readonly VolumeCopy[] }>
 
 export type Plan = Findings & Readonly<{
+  swarm: Swarm
   hosts: readonly PairedHost[]
+  pool: Awaited<ReturnType<typeof planPool>>
   networks: readonly NetworkCreate[]
   configs: readonly ContentCreate[]
   secrets: ReadonlyMap<NodeView, HeldSecret[]>
   images: ReadonlyMap<NodeView, NodeImages>
+  /** Of volumes that no task uses. */
+  earlyCopies: readonly VolumeCopy[]
   groups: readonly Group[]
+  /** Services that have moved, and have since used up their restart attempts. */
+  retried: readonly Member[]
 }>
 
-export type PlanOptions = Readonly<
-  { names: readonly string[]; ignoreFirewall: boolean; discardAnonymousVolumes: boolean }
->
+export type PlanOptions = Readonly<{
+  names: readonly string[]
+  copyVolumes: readonly string[]
+  ignoreFirewall: boolean
+  discardAnonymousVolumes: boolean
+}>
 
-/** @returns null if no service is left to move */
+/** @returns null if nothing is left to do */
 export async function makePlan(session: Session, options: PlanOptions): Promise<Plan | null> {
   const { client } = session
-  const { discardAnonymousVolumes, ignoreFirewall, names } = options
+  const { copyVolumes, discardAnonymousVolumes, ignoreFirewall, names } = options
   const findings = makeFindings()
   const swarm = await readSwarm(session)
-  const memberGroups = groupsOf(swarm, names).map(group => membersOf(group, swarm, names, findings))
-    .filter(group => group.length > 0)
+  const own = await client.services()
+  const selected = groupsOf(swarm, names).map(group => membersOf(session, group, swarm, own, names, findings))
+  const memberGroups = selected.map(({ left }) => left).filter(group => group.length > 0)
   const members = memberGroups.flat()
-  if (members.length === 0 && findings.problems.length === 0) {
+  const retried = await exhausted(session, selected.flatMap(({ moved }) => moved), own)
+  const isIdle = members.length + retried.length + copyVolumes.length + findings.problems.length === 0
+
+  const { level, nodes: levels } = await client.featureLevel()
+  const older = levels.filter(node => node.level < FEATURE_LEVEL).map(({ name }) => name)
+  const present = await client.nodes()
+  const request = {
+    images: [...new Set(members.flatMap(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image ?? []))]
+      .map(image => pinnedImage(image).reference),
+    ports: members.flatMap(({ record }) => portsOf(record)),
+  }
+  const reports = await session.nodes.run('inspect',
+    new Map(present.filter(node => takesJobs(node) && !older.includes(node.name)).map(node => [node, request])))
+  const ofHosts = members.length > 0 ? findings : makeFindings()
+  const hosts = pairHosts(swarm, present, reports, ofHosts)
+    .map(host => (members.length > 0 ? host : { ...host, labelsAdd: {}, drains: false }))
+  for (const { Description: { Hostname }, ID } of swarm.nodes) {
+    if (hosts.some(host => host.swarm.ID === ID && host.report !== null)) continue
+    findings.notes.push(
+      `node ${Hostname}: ITS VOLUMES ARE NEITHER LISTED NOR COPIED; that needs an active tapmesh node there`,
+    )
+  }
+  const nodes = present.map(node => hosts.find(host => host.node.id === node.id)?.node ?? node)
+  if (members.length > 0) findings[ignoreFirewall ? 'notes' : 'problems'].push(...firewallFindings(reports))
+  checkAnonymousVolumes(members, hosts, discardAnonymousVolumes, findings)
+
+  const cluster = { swarm, hosts, nodes, keepsCompleted: level >= FEATURES.completedSlots }
+  const planned = members.flatMap(member => planService(member, cluster, findings) ?? [])
+    .map(service => withRealOptions(service, hosts, findings))
+  const copies = planVolumes({ swarm, services: planned, hosts, requested: copyVolumes,
+    existing: await client.clusterVolumes(true) }, findings)
+  if (isIdle) {
     for (const note of findings.notes) session.report(note)
     return null
   }
-  const present = await client.nodes()
-  const request = {
-    volumes: [...new Set(members.flatMap(member => candidateVolumes(member, swarm.nodes)))],
-    images: [...new Set(members.flatMap(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image ?? []))]
-      .map(image => pinnedImage(image).reference).filter(name => !name.includes('@')),
-    ports: members.flatMap(({ record }) => portsOf(record)),
-  }
-  const reports = await session.nodes.run('inspect', new Map(present.filter(takesJobs).map(node => [node, request])))
-  const hosts = pairHosts(swarm, present, reports, findings)
-  const nodes = present.map(node => hosts.find(host => host.node.id === node.id)?.node ?? node)
-  findings[ignoreFirewall ? 'notes' : 'problems'].push(...firewallFindings(reports))
-  checkAnonymousVolumes(members, hosts, discardAnonymousVolumes, findings)
-
-  const services = members.flatMap(member => planService(member, swarm, hosts, nodes, findings) ?? [])
-  const scope = { swarm, members, hosts, isAll: names.length === 0 }
-  const networks = planNetworks(scope, await client.networks(), findings)
+  const services = planned.map(service => ({ ...service,
+    mounted: copies.filter(({ isMounted, users }) => isMounted && users.includes(service)).map(({ to }) => to) })
+  )
+  const scope = { swarm, members, hosts, isAll: names.length === 0 && members.length > 0 }
+  const pool = members.length > 0 ? await planPool(swarm, client, findings) : undefined
+  const networks = members.length > 0 ? await planNetworks(scope, client, findings) : []
   const configs = await planConfigs(scope, client, findings)
   const secrets = planSecrets(scope, (await client.secrets()).map(({ name }) => name), findings)
   const images = planImages(services, hosts, findings)
-  const volumes = await client.clusterVolumes(true)
-  const groups = memberGroups.map(group => {
-    const list = group.map(({ spec }) => spec.Name).join(', ')
-    const running = group.filter(({ swarm: { Spec } }) => recordOf(Spec) === null).map(({ spec }) => spec.Name)
-    if (running.length > 0) findings.steps.push(`stop in Swarm: ${running.join(', ')}`)
-    const { copies, pending } = planVolumes(group, hosts, volumes, findings)
-    findings.steps.push(`start in tapmesh: ${list}`)
-    return { services: services.filter(one => group.some(member => member.swarm === one.swarm)), copies, pending }
-  })
-  checkSpace(hosts, groups.flatMap(({ pending }) => pending), images, findings)
-  await checkServices(client, services, networks, findings)
-  findings.notes.push(
+  const earlyCopies = copiesOf(copies.filter(({ after }) => after === null), findings)
+  for (const { node } of hosts.filter(({ drains }) => drains)) findings.steps.push(`drain node ${node.name}`)
+  const groups = memberGroups.map(group => planGroup(group, services, copies, findings))
+  for (const { spec } of retried) findings.steps.push(`start the failed slots of ${spec.Name} again`)
+  const plan = { ...findings, swarm, hosts, pool, networks, configs, secrets, images, earlyCopies, groups, retried }
+  checkSpace(hosts, copies.filter(({ isDone }) => !isDone), images, findings)
+  await checkBeforeStop(session, plan, own)
+  findings.notes.push(...generalNotes(services))
+  return plan
+}
+
+/** The services of a group that have yet to move share the ID of the migration, which their volumes get. */
+function membersOf({ journal }: Session, group: readonly SwarmService[], swarm: Swarm, own: readonly ServiceView[],
+  names: readonly string[], { notes, problems, steps }: Findings): { left: Member[]; moved: Member[] } {
+  const hasTasks = ({ ID }: SwarmService): boolean => swarm.tasks.some(task => task.ServiceID === ID && !hasEnded(task))
+  for (const job of group.filter(isJob)) {
+    if (hasTasks(job)) problems.push(`job ${job.Spec.Name}: it is running; wait until it has completed, or remove it`)
+    else notes.push(`job ${job.Spec.Name}: it is not copied, because that would run it again`)
+  }
+  const all = group.filter(service => !isJob(service))
+    .map(service => ({ service, member: recordedMember(service, swarm, journal, own.map(({ name }) => name)) }))
+  const { left = [], moved = [] } = Object.groupBy(all,
+    ({ member, service }) => member?.record.phase === 'moved' && !hasTasks(service) ? 'moved' : 'left')
+  const id = left.flatMap(({ member }) => member?.record.id ?? [])[0] ?? makeObjectId()
+  for (const { service } of left.filter(one => !isSelected(names, one.service))) {
+    steps.push(`also move ${service.Spec.Name}, which shares a stack, network or volume with the specified services`)
+  }
+  return { left: left.map(({ member, service }) => member ?? freshMember(id, service, swarm)),
+    moved: moved.map(({ member }) => member!) }
+}
+
+/** Only as the migration has created them: later versions are the user's. */
+async function exhausted({ client }: Session, moved: readonly Member[],
+  own: readonly ServiceView[]): Promise<Member[]> {
+  const found: Member[] = []
+  for (const member of moved) {
+    const service = own.find(({ name }) => name === member.spec.Name)
+    if (service?.generation !== 1 || service.running + service.completed >= service.wanted) continue
+    if (hasExhaustedSlots(member, await client.serviceTasks(service.name))) found.push(member)
+  }
+  return found
+}
+
+/** Adds their steps. @returns those that do not exist yet */
+function copiesOf(copies: readonly PlannedCopy[], { steps }: Findings): VolumeCopy[] {
+  steps.push(...copies.map(({ step }) => step))
+  return copies.filter(({ isDone }) => !isDone)
+    .map(({ bytes, from, mark, node, slots, to }) => ({ bytes, from, mark, node, slots, to }))
+}
+
+function planGroup(group: readonly Member[], services: readonly PlannedService[], copies: readonly PlannedCopy[],
+  findings: Findings): Group {
+  const isMember = (service: Member | null): boolean => group.some(({ swarm }) => swarm === service?.swarm)
+  const running = group.filter(({ isFresh, record }) => isFresh && record.isUntouched !== true).map(({ spec }) =>
+    spec.Name
+  )
+  if (running.length > 0) findings.steps.push(`stop in Swarm: ${running.join(', ')}`)
+  const own = copiesOf(copies.filter(({ after }) => isMember(after)), findings)
+  findings.steps.push(`start in tapmesh: ${group.map(({ spec }) => spec.Name).join(', ')}`)
+  return { services: services.filter(isMember), copies: own }
+}
+
+function generalNotes(services: readonly PlannedService[]): string[] {
+  const lacksLimit = services.some(({ request }) => !request.resources?.ulimits?.some(({ name }) => name === 'nofile'))
+  return services.length === 0 ? [] : [
     'all services: the logs and task history of Swarm are not copied, and end when a service stops there',
-  )
-  if (services.some(({ request: { resources } }) => !resources?.ulimits?.some(({ name }) => name === 'nofile'))) {
-    findings.notes.push('all services: without the ulimit nofile, a task has a soft limit of 1,024 open files')
-  }
-  return { ...findings, hosts, networks, configs, secrets, images, groups }
-}
-
-/** The services of a group that have yet to move. They share the ID of the migration, which their volumes get. */
-function membersOf(group: readonly SwarmService[], swarm: Swarm, names: readonly string[],
-  findings: Findings): Member[] {
-  const { notes, problems, steps } = findings
-  for (const { ID, Spec } of group.filter(isJob)) {
-    if (swarm.tasks.some(task => task.ServiceID === ID && !hasEnded(task))) {
-      problems.push(`job ${Spec.Name}: it is running; wait until it has completed, or remove it`)
-    } else notes.push(`job ${Spec.Name}: it is not copied, because that would run it again`)
-  }
-  const left = group.filter(one => !isJob(one) && (recordOf(one.Spec)?.phase !== 'moved' || wasRestarted(one)))
-  const id = left.flatMap(({ Spec }) => recordOf(Spec)?.id ?? [])[0] ?? makeObjectId()
-  for (const { Spec } of left.filter(service => !isSelected(names, service))) {
-    steps.push(`also move ${Spec.Name}, which shares a stack, network or volume with the specified services`)
-  }
-  return left.map(service => memberOf(service, recordOf(service.Spec) ?? firstRecord(id, service, swarm.tasks)))
-}
-
-/** Stopping a service destroys them, which a rollback cannot undo. */
-function checkAnonymousVolumes(members: readonly Member[], hosts: readonly PairedHost[], mayDiscard: boolean,
-  { notes, problems }: Findings): void {
-  const containers = hosts.flatMap(({ report }) => report?.containers ?? [])
-  for (const { spec, swarm } of members) {
-    if (!containers.some(one => one.service === swarm.ID && one.isRunning && one.hasAnonymousVolume)) continue
-    const text =
-      `service ${spec.Name}: Swarm deletes its anonymous volumes when its tasks stop, and they are not copied`
-    if (mayDiscard) notes.push(text)
-    else
-      problems.push(`${text}; save the files that you need with \`docker cp\`, and specify --discard-anonymous-volumes`)
-  }
-}
-
-function checkSpace(hosts: readonly PairedHost[], copies: readonly VolumeCopy[], images: Plan['images'],
-  { problems }: Findings): void {
-  for (const { node, report } of hosts) {
-    const bytes = copies.filter(copy => copy.node === node.id).reduce((sum, copy) => sum + copy.bytes, 0)
-      + IMAGE_SPACE_FACTOR * (images.get(node)?.bytes ?? 0)
-    if (report === null || bytes <= report.freeBytes) continue
-    problems.push(`node ${node.name}: the copies need ${octetsText(bytes)}, but the state directory of tapmesh has `
-      + `${octetsText(report.freeBytes)} free; free up disk space`)
-  }
-}
-
-/** The daemon's dry run, without the numbers of ports, which Docker still holds. */
-async function checkServices(client: Client, services: readonly PlannedService[], networks: readonly NetworkCreate[],
-  { notes, problems }: Findings): Promise<void> {
-  const existing = await client.services()
-  const fresh = services.filter(({ record, spec }) => {
-    const isThere = existing.some(({ name }) => name === spec.Name)
-    if (isThere && record.phase === 'stopped') {
-      problems.push(`service ${spec.Name}: tapmesh already has one; remove it from one of the two systems`)
-    }
-    return !isThere
-  })
-  for (const { record, spec } of fresh) {
-    for (const { protocol, published } of ingressPortsOf(record)) {
-      const holder = existing.find(one =>
-        one.spec.ports.some(port => port.published === published && port.protocol === protocol)
-      )
-      if (holder)
-        problems.push(
-          `service ${spec.Name}: tapmesh service ${holder.name} has port ${published}/${protocol}; change one of them`,
-        )
-    }
-  }
-  // What is missing has its own entry in the plan.
-  const assumed = (
-    kind: 'secrets' | 'configs',
-  ): string[] => [...new Set(fresh.flatMap(({ request }) => request[kind]?.map(({ name }) => name) ?? []))]
-  const checked = await client.checkServices({
-    services: fresh.map(({ request }) => ({ ...request,
-      ports: request.ports.map(port => (port.mode === 'ingress' ? { ...port, published: undefined } : port)) })
-    ),
-    networks: networks.map(({ encrypted, name }) => ({ name, encrypted })),
-    secrets: assumed('secrets'),
-    configs: assumed('configs'),
-  })
-  problems.push(...checked.problems.map(({ message, service }) => `service ${service}: ${message}`))
-  notes.push(
-    ...checked.accepted.flatMap(({ service, warnings }) => warnings.map(text => `service ${service}: ${text}`)),
-  )
+    'all services: `tapmesh service rollback` has no previous version until their first update',
+    ...lacksLimit ? ['all services: without the ulimit nofile, a task has a soft limit of 1,024 open files'] : [],
+  ]
 }

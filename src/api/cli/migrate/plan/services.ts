@@ -2,34 +2,33 @@
 import { messageOf, TapmeshError } from '../../../../base/errors.ts'
 import { fullName } from '../../../../cluster/secrets/registry-logins.ts'
 import { meetsAll, storedConstraint } from '../../../../cluster/services/spec/constraints.ts'
-import { DOCKER_API_LABEL, isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
+import { DOCKER_API_LABEL, DOCKER_VOLUMES,
+  isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
 import { digestOf, repositoryOf, withTag } from '../../../../cluster/services/spec/image-names.ts'
 import type { Pinned, ServiceInput } from '../../../../cluster/services/spec/requests.ts'
-import type { NodeView } from '../../../client.ts'
+import type { NodeView, ServiceCreate } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
 import { completedNotes, isRenumbered, withoutCompleted } from '../completed.ts'
-import { hasLocalData, hasWritableBind, networksOf, type SwarmService, type SwarmSpec } from '../engine.ts'
+import { hasLocalData, networksOf, type SwarmSpec } from '../engine.ts'
+import type { Member } from '../member.ts'
 import type { Port } from '../node/host.ts'
 import { outdatedTasks } from '../outdated.ts'
-import { currentTasks, type MigrationRecord, originalSpec, recordOf, wasRestarted } from '../record.ts'
+import { currentTasks, type MigrationRecord } from '../record.ts'
 import { networkNamed, type Swarm } from '../swarm.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
 
-export type Member = Readonly<{
-  swarm: SwarmService
-  /** The one that it has, or will get. */
-  record: MigrationRecord
-  /** As it ran in Swarm. */
-  spec: SwarmSpec
-}>
-
 export type PlannedService = Member & Readonly<{
   request: ServiceInput & { name: string; pinned: Pinned }
-  /** Constraints that keep it with the files of its bind mounts. They are removed once it runs. */
-  steering: string[]
-  /** Replaces that part of the request, so that completed slots do not run. */
-  unfinished: Pick<ServiceInput, 'constraints' | 'replicas'>
+  /** The cluster can hold a slot that has completed. */
+  keepsCompleted: boolean
+}>
+
+export type Cluster = Pick<PlannedService, 'keepsCompleted'> & Readonly<{
+  swarm: Swarm
+  hosts: readonly PairedHost[]
+  /** All tapmesh nodes, as they will be. */
+  nodes: readonly NodeView[]
 }>
 
 export const portsOf = ({ ports }: MigrationRecord): Port[] =>
@@ -38,8 +37,15 @@ export const portsOf = ({ ports }: MigrationRecord): Port[] =>
 export const ingressPortsOf = (record: MigrationRecord): Port[] =>
   portsOf({ ...record, ports: record.ports.filter(({ PublishMode }) => PublishMode !== 'host') })
 
-export const memberOf = (swarm: SwarmService, record: MigrationRecord): Member => ({ swarm, record,
-  spec: originalSpec(swarm.Spec, record) })
+/** The slots whose task ran when it stopped, named as in a record. */
+export function runningSlotsOf({ record, spec }: Member): string[] {
+  const slots = record.nodes.flatMap((id, n) => id === null ? [] : spec.Mode.Global ? id : String(n + 1))
+  return slots.filter(slot => !record.idle?.includes(slot) && !record.completed?.includes(slot))
+}
+
+/** The IDs of their Swarm nodes. */
+export const runningNodesOf = (member: Member): string[] => [...new Set(runningSlotsOf(member)
+  .map(slot => (member.spec.Mode.Global ? slot : member.record.nodes[Number(slot) - 1]!)))]
 
 /** The name by which nodes find the image: with its digest if Swarm has one. */
 export function pinnedImage(image: string): Pinned {
@@ -57,8 +63,8 @@ export function mayRunOn({ request }: Pick<PlannedService, 'request'>, node: Nod
     && meetsAll(request.constraints.map(storedConstraint), { ...fact, resources: undefined })
 }
 
-/** @param nodes all tapmesh nodes, as they will be @returns null after a problem that leaves no request */
-export function planService(member: Member, swarm: Swarm, hosts: readonly PairedHost[], nodes: readonly NodeView[],
+/** @returns null after a problem that leaves no request */
+export function planService(member: Member, { hosts, keepsCompleted, nodes, swarm }: Cluster,
   findings: Findings): PlannedService | null {
   const { record, spec } = member
   const note = (text: string): number => findings.notes.push(`service ${spec.Name}: ${text}`)
@@ -66,7 +72,9 @@ export function planService(member: Member, swarm: Swarm, hosts: readonly Paired
   checkState(member, swarm, refuse)
   let parsed: ReturnType<typeof parseServiceSpec>
   try {
-    parsed = parseServiceSpec(translated(spec, swarm, hosts))
+    parsed = parseServiceSpec(
+      translated({ ...spec, EndpointSpec: { ...spec.EndpointSpec, Ports: record.ports } }, swarm, hosts),
+    )
   } catch (error) {
     if (!(error instanceof TapmeshError)) throw error
     refuse(messageOf(error))
@@ -75,50 +83,68 @@ export function planService(member: Member, swarm: Swarm, hosts: readonly Paired
   const { input, warnings } = parsed
   const pinned = pinnedImage(input.image!)
   const request = { ...input, name: spec.Name, image: pinned.name, pinned }
-  const used = hosts.filter(host => record.nodes.includes(host.swarm.ID))
+  const running = runningNodesOf(member)
+  const used = hosts.filter(host => running.includes(host.swarm.ID))
   const eligible = nodes.filter(node => mayRunOn({ request }, node))
   for (const warning of warnings) note(warning)
   if (input.dockerApi === undefined && input.mounts?.some(isDockerSocketMount) === true) {
     note(`its Docker socket will be that of tapmesh, and read-only without the service label ${DOCKER_API_LABEL}=full`)
   }
-  const left = withoutCompleted(spec, record)
-  findings.notes.push(...completedNotes(spec, record, 'tapmesh'))
-  if (input.restart.condition !== 'any' && left.running < left.nodes.length)
-    note('its tasks that have failed run again')
+  if (input.mounts?.some(({ source = '', type }) => type === 'bind' && `${source}/`.startsWith(`${DOCKER_VOLUMES}/`))) {
+    note(`it mounts Docker's volumes, which stop changing; mount the directory of \`tapmesh volume inspect\` instead`)
+  }
+  if (!keepsCompleted) findings.notes.push(...completedNotes(spec, record, 'tapmesh'))
+  if (input.restart.condition !== 'any' && record.idle !== undefined) note('its tasks that have failed run again')
+  if (input.ports.some(({ published }) => published === undefined))
+    note('a host-mode port without a number gets a new one')
   const excluded = used.filter(({ node }) => !eligible.includes(node)).map(({ node }) => node.name)
   if (excluded.length > 0 && (hasLocalData(spec) || eligible.length === 0)) {
     refuse(`it has run on ${excluded.join(', ')}, where tapmesh could not start it; check the availability, name, role `
       + `and labels of the node against its constraints (${record.constraints.join(', ') || 'none'})`)
-  }
-  const homes = used.filter(host => left.nodes.includes(host.swarm.ID))
-  const isSteered = spec.Mode.Replicated !== undefined && hasWritableBind(spec) && homes.length > 0
-  const others = isSteered ? eligible.filter(node => !homes.some(host => host.node === node)) : []
-  const finished = hosts.filter(host => record.completed?.includes(host.swarm.ID)).map(({ node }) =>
-    `node.id!=${node.id}`
-  )
-  const unfinished = {
-    replicas: spec.Mode.Replicated ? left.nodes.length : request.replicas,
-    constraints: [...request.constraints, ...finished.filter(text => !request.constraints.includes(text))],
-  }
-  return { ...member, request, unfinished, steering: others.map(({ id }) => `node.id!=${id}`) }
+  } else if (excluded.length > 0)
+    note(`tapmesh cannot start it on ${excluded.join(', ')}, so those slots change their node`)
+  return { ...member, request, keepsCompleted }
 }
 
-function checkState({ record, spec, swarm: service }: Member, swarm: Swarm, refuse: (text: string) => void): void {
+/** The request that creates it, with each slot on the node that ran it. */
+export function creationOf({ keepsCompleted, record, request, spec }: PlannedService,
+  hosts: readonly PairedHost[]): ServiceCreate & { name: string } {
+  const idOf = (id: string | null): string | undefined => hosts.find(({ swarm }) => swarm.ID === id)?.node.id
+  const completed = record.completed ?? []
+  if (spec.Mode.Global) {
+    const ids = completed.flatMap(id => idOf(id) ?? [])
+    if (keepsCompleted)
+      return { ...request, origins: Object.fromEntries(ids.map(id => [id, { node: id, isComplete: true }])) }
+    return { ...request, constraints: [...new Set([...request.constraints, ...ids.map(id => `node.id!=${id}`)])] }
+  }
+  const { nodes } = keepsCompleted ? record : withoutCompleted(spec, record)
+  return { ...request, replicas: nodes.length, origins: Object.fromEntries(nodes.map((id, n) => [n + 1,
+    { node: idOf(id), ...keepsCompleted && completed.includes(String(n + 1)) && { isComplete: true } }]
+  )) }
+}
+
+function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Member, swarm: Swarm,
+  refuse: (text: string) => void): void {
   if (record.phase === 'returning' || record.phase === 'restoring') {
     refuse(`its rollback was interrupted; finish it with \`tapmesh migrate --rollback ${spec.Name}\``)
-  } else if (recordOf(service.Spec) !== null) {
-    if (!wasRestarted(service)) return
+  } else if (!isFresh) {
+    if (!isRestarted) return
     refuse('it was started again in Swarm after the migration had stopped it, so its copies are outdated; run '
-      + `\`tapmesh migrate --rollback ${spec.Name}\` first`)
+      + `\`tapmesh migrate --rollback ${spec.Name}\` first${
+        record.phase !== 'moved' ? ''
+          : `, or keep it in tapmesh with \`docker service rm ${spec.Name}\``
+      }`)
   } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')) {
     refuse('Swarm is updating it; wait until that has finished')
   } else if (outdatedTasks(service, swarm.tasks).length > 0) {
     const cause = service.UpdateStatus?.State?.endsWith('paused') === true ? ', because Swarm has paused an update' : ''
     refuse(`running tasks differ from its specification${cause}, and neither system could start them again; run `
       + `\`docker service rollback ${spec.Name}\`, or update it to a version that works`)
-  } else if (isRenumbered(spec, record) && (hasLocalData(spec) || usesSlot(spec, swarm))) {
-    refuse('some of its slots have completed, and later ones would get their numbers and data; wait until all have '
-      + `completed, or run them again with \`docker service update --force ${spec.Name}\``)
+  } else if (isRenumbered(spec, record) && usesSlot(spec, swarm)) {
+    refuse(
+      'some of its slots have completed, and after a rollback, later ones would get their numbers; wait until all have '
+        + `completed, or run them again with \`docker service update --force ${spec.Name}\``,
+    )
   } else if (usesSlot(spec, swarm)) {
     const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])
     if (slots.every((slot, n) => slot === n + 1)) return

@@ -1,123 +1,202 @@
-// Chooses the volumes to copy. Swarm leaves a volume on every node that a task has visited, so a name may stand for several
-// with different data. Only those that the current tasks use are copied, each on its own node.
-import { octetsText } from '../../../../base/text.ts'
-import { serviceIdOf } from '../../../../cluster/services/rows.ts'
-import { fillPlaceholders } from '../../../../cluster/services/spec/placeholders.ts'
-import { sampleContext } from '../../../../cluster/services/spec/template-context.ts'
+// Decides what happens to every named volume on every node. Swarm leaves a volume on each node that a task has visited, so
+// a name may stand for several with different data. All that a moving service can mount are copied, each on its own node,
+// and a label ties the current ones to their slots.
+import { withoutPasswords } from '../../../../base/redact.ts'
+import { octetsText, shellWord } from '../../../../base/text.ts'
+import { REPLICAS_MAX } from '../../../../cluster/services/rows.ts'
+import type { TaskMount } from '../../../../cluster/services/spec/mounts.ts'
 import type { ClusterVolumeView } from '../../../client.ts'
-import { namedVolumesOf, type SwarmNode } from '../engine.ts'
-import type { VolumeCopy } from '../node/handover.ts'
+import { namedVolumesOf } from '../engine.ts'
+import type { VolumeCopy, VolumeReport } from '../node/volumes.ts'
+import type { Swarm } from '../swarm.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
-import type { Member } from './services.ts'
+import type { PlannedService } from './services.ts'
+import { mountsOn, slotsOn } from './slot-mounts.ts'
 
-type Ids = Readonly<{ service: string; node: string; hostname: string }>
+/** A slot that mounts a volume, or would if it ran on that node. `mount` is as in tapmesh. */
+type Use = Readonly<{ service: PlannedService; slot: number; mount: TaskMount; isCurrent: boolean }>
+type Source = Readonly<{ host: PairedHost; volume: VolumeReport; uses: readonly Use[] }>
 
-/** A name with the ID of the task is filled with a sample, and so matches no volume. */
-function volumeNames({ spec }: Member, slot: number, node: SwarmNode, ids: Ids): string[] {
-  const { Node, Service, Task } = sampleContext(spec.Name, spec.Labels ?? {})
-  const context = {
-    Service: { ...Service, ID: ids.service },
-    Node: { ID: ids.node, Hostname: ids.hostname, Platform: node.Description.Platform ?? Node.Platform },
-    Task: { ...Task, Slot: spec.Mode.Global ? ids.node : String(slot) },
-  }
-  const mounts = namedVolumesOf(spec).map(source => ({ type: 'volume' as const, source, target: '/' }))
-  return fillPlaceholders({ env: [], mounts }, context).mounts?.map(({ source }) => source!) ?? []
-}
-
-const namesInSwarm = (member: Member, slot: number, node: SwarmNode): string[] =>
-  volumeNames(member, slot, node, { service: member.swarm.ID, node: node.ID, hostname: node.Description.Hostname })
-
-/** A service without tasks still has the data of its first slot. */
-const slotNodesOf = ({ record }: Member): (string | null)[] => (record.nodes.length === 0 ? [null] : record.nodes)
-
-/** All names that the slots may use. */
-export function candidateVolumes(member: Member, nodes: readonly SwarmNode[]): string[] {
-  return slotNodesOf(member).flatMap((id, n) =>
-    nodes.filter(({ ID }) => ID === (id ?? ID)).flatMap(node => namesInSwarm(member, n + 1, node))
-  )
-}
-
-export type VolumePlan = Readonly<{
-  copies: VolumeCopy[]
-  /** Those that do not exist yet. */
-  pending: VolumeCopy[]
+export type PlannedCopy = VolumeCopy & Readonly<{
+  /** The service for whose stop it waits; null: nothing uses it, so it is copied while the services run. */
+  after: PlannedService | null
+  /** The services that can mount it. */
+  users: readonly PlannedService[]
+  /** It mounts a file system, and so has no files to copy. */
+  isMounted: boolean
+  /** Its line in the plan. */
+  step: string
+  isDone: boolean
 }>
 
-export function planVolumes(members: readonly Member[], hosts: readonly PairedHost[],
-  existing: readonly ClusterVolumeView[], findings: Findings): VolumePlan {
-  const { notes, problems, steps } = findings
-  const copies = chooseCopies(members, hosts)
-  const migration = members[0]!.record.id
-  const pending: VolumeCopy[] = []
-  for (const { node, report } of hosts) {
-    for (const { bytes, device, deviceFile, driver, name } of report?.volumes ?? []) {
-      const copy = copies.find(one => one.node === node.id && one.from === name)
-      const what = `volume ${name} on ${node.name}`
-      if (copy === undefined) {
-        const isRelated = members.flatMap(({ spec }) => namedVolumesOf(spec)).some(source => mayMatch(source, name))
-        if (isRelated) notes.push(`${what}: no current task uses it, so it is not copied`)
-        continue
-      }
-      if (driver !== 'local')
-        problems.push(`${what}: its driver "${driver}" is not supported; use a local volume or a bind mount`)
-      if (deviceFile !== '') problems.push(`${what}: device files cannot be copied; remove them, such as ${deviceFile}`)
-      for (const user of report!.containers.filter(one => one.service === undefined && one.volumes.includes(name))) {
-        if (user.isRunning) problems.push(`${what}: container ${user.name} uses it too; stop that container`)
-        else notes.push(`${what}: the stopped container ${user.name} keeps the original; do not start it again`)
-      }
-      if (report!.ownVolumes.some(one => one.name === copy.to)) continue
-      pending.push(copy)
-      steps.push(device === undefined ? `copy ${what} (${octetsText(bytes)})` : `create ${what}, for ${device}`)
-    }
+export type VolumeScope = Readonly<{
+  swarm: Swarm
+  services: readonly PlannedService[]
+  hosts: readonly PairedHost[]
+  /** Names of further volumes to copy, in which "*" stands for any text. */
+  requested: readonly string[]
+  /** Those of tapmesh. */
+  existing: readonly ClusterVolumeView[]
+}>
+
+/** It adds no step to the findings. */
+export function planVolumes(scope: VolumeScope, findings: Findings): PlannedCopy[] {
+  const { hosts, requested, services } = scope
+  const sources = hosts.flatMap(host => {
+    const uses = Map.groupBy(services.flatMap(service => usesOn(service, host)), ({ from }) => from)
+    return (host.report?.volumes ?? []).map(volume => ({ host, volume, uses: uses.get(volume.name) ?? [] }))
+  })
+  for (const pattern of requested.filter(one => !sources.some(({ volume }) => matches(one, volume.name)))) {
+    findings.problems.push(
+      `volume ${pattern}: no node that can be inspected has one; see \`docker volume ls\` on each node`,
+    )
   }
-  // A volume on any node would attract a slot, also if Swarm has none of that name.
-  const names = new Set([...copies.map(({ to }) => to), ...members.flatMap(({ spec }) => namedVolumesOf(spec))])
-  const devices = hosts.flatMap(({ report }) => report?.volumes ?? [])
-  for (const { name, node } of existing.filter(one => names.has(one.name))) {
-    const own = hosts.find(host => host.node.id === node.id)?.report?.ownVolumes.find(one => one.name === name)
-    const isSameStorage = own?.device !== undefined
-      && devices.some(one => one.name === name && one.device === own.device)
-    // Once tapmesh runs the services, their tasks create further volumes.
-    const isOfTasks = own?.migration === undefined && members.some(({ record }) => record.phase === 'starting')
-    if (own?.migration === migration || isSameStorage || isOfTasks) continue
-    problems.push(`volume ${name} on ${node.name}: tapmesh already has one${
-      own?.migration === undefined ? ''
-        : ', from an earlier migration'
-    }; save what you need of it with \`tapmesh volume export\`, and run `
-      + `\`tapmesh volume rm ${name}\` on that node`)
-  }
-  return { copies, pending }
+  const slots = slotsOf(sources)
+  const copies = sources.flatMap(source => planCopy(source, slots.get(source) ?? [], scope, findings) ?? [])
+  checkExisting(copies, sources, scope, findings)
+  return copies
 }
+
+/** Any number in the name of a volume may be that of a slot that the service had once. */
+function usesOn(service: PlannedService, host: PairedHost): (Use & { from: string; index: number })[] {
+  const sources = namedVolumesOf(service.spec)
+  if (sources.length === 0 || host.report === null) return []
+  const current = slotsOn(service, host)
+  const numbers = sources.some(source => source.includes('Slot'))
+    ? host.report.volumes.flatMap(({ name }) => name.match(/\d+/g) ?? []).map(Number) : []
+  const unplaced = service.record.nodes.flatMap((id, n) => (id === null ? n + 1 : []))
+  return [...new Set([...current, 1, ...unplaced, ...numbers])].filter(slot => slot >= 1 && slot <= REPLICAS_MAX)
+    .flatMap(slot => {
+      const mounts = mountsOn(service, slot, host, 'tapmesh')
+      return mountsOn(service, slot, host, 'swarm').flatMap(({ source: from, type }, n) =>
+        type === 'volume' && from !== undefined
+          ? { service, slot, from, index: n, mount: mounts[n]!, isCurrent: current.includes(slot) } : []
+      )
+    })
+}
+
+/** A slot without a node gets the copy that has changed last, unless another slot has a volume of that name. */
+function slotsOf(sources: readonly Source[]): Map<Source, string[]> {
+  const uses = sources.flatMap(source => source.uses.map(use => ({ ...use, source })))
+    .filter(({ service }) => service.spec.Mode.Replicated !== undefined)
+  const chosen = [...Map.groupBy(uses, ({ service, source }) => `${service.spec.Name} ${source.volume.name}`).values()]
+    .flatMap(same =>
+      same.some(({ isCurrent }) => isCurrent) ? same.filter(({ isCurrent }) => isCurrent)
+        : same.filter(({ service, slot }) => (service.record.nodes[slot - 1] ?? null) === null)
+          .sort((a, b) => b.source.volume.changedAt - a.source.volume.changedAt || a.slot - b.slot).slice(0, 1)
+    )
+  return new Map([...Map.groupBy(chosen, ({ source }) => source)]
+    .map(([source, own]) => [source, [...new Set(own.map(({ service, slot }) => `${service.spec.Name}.${slot}`))]]))
+}
+
+function planCopy(source: Source, slots: readonly string[], scope: VolumeScope,
+  { notes, problems }: Findings): PlannedCopy | null {
+  const { host: { drains, node, report }, uses, volume: { bytes, changedAt, name, options } } = source
+  const size = bytes === null ? '' : ` (${octetsText(bytes)})`
+  const what = `volume ${name} on ${node.name}`
+  const users = report!.containers.filter(({ volumes }) => volumes.includes(name))
+  const active = uses.find(({ isCurrent, service }) =>
+    isCurrent || users.some(user => user.isRunning && user.service === service.swarm.ID)
+  )
+  const to = (active ?? uses[0])?.mount.source ?? name
+  const own = report!.ownVolumes.find(one => one.name === to)
+  const isRequested = scope.requested.some(pattern => matches(pattern, name))
+  if (uses.length === 0 && !isRequested) {
+    if (own?.migration === undefined) notes.push(`${what}${size}: ${whyItStays(name, scope)}`)
+    else notes.push(`${what}${size}: an earlier migration has copied it, and it is not copied again`)
+    return null
+  }
+  const obstacle = obstacleOf(source, scope)
+  if (obstacle !== null && active === undefined && !isRequested) {
+    notes.push(`${what}${size}: no task of the moving services uses it, and it stays in Docker: ${obstacle}`)
+    return null
+  }
+  if (obstacle !== null) problems.push(`${what}${size}: ${obstacle}`)
+  for (const user of users.filter(({ isRunning, service }) => service === undefined && !isRunning)) {
+    notes.push(`${what}: the stopped container ${user.name} keeps the original; do not start it again`)
+  }
+  const after = drains ? null : active?.service ?? null
+  const step = own !== undefined ? `keep the copy of ${what}${size}`
+    : options === undefined ? `copy ${what}${size}` : `create ${what}, for ${options.device}`
+  // An unused volume may be used again before the next run, so its mark is its last change.
+  return { node: node.id, from: name, to, slots, bytes: bytes ?? 0, mark: after?.record.id ?? `unused-${changedAt}`,
+    after, step, isDone: own !== undefined, isMounted: options !== undefined, users: uses.map(use => use.service) }
+}
+
+function whyItStays(name: string, { swarm }: VolumeScope): string {
+  const user = swarm.services.find(({ Spec }) => namedVolumesOf(Spec).some(source => mayMatch(source, name)))
+  return `IT IS NOT COPIED, because ${
+    user === undefined ? 'no service mounts it' : `${user.Spec.Name} does not move`
+  }; `
+    + `to copy it, specify --copy-volume ${shellWord(name)}`
+}
+
+function obstacleOf({ host, uses, volume: { fault, name } }: Source, { services }: VolumeScope): string
+  | null {
+  const stranger = host.report!.containers.find(({ isRunning, service, volumes }) =>
+    isRunning && volumes.includes(name) && !uses.some(use => use.service.swarm.ID === service)
+  )
+  if (stranger === undefined) return fault
+  return services.some(({ swarm }) => swarm.ID === stranger.service) ? 'its name belongs to a single task; give it another'
+    : `container ${stranger.name} uses it too; stop that container`
+}
+
+/**
+ * Docker ignores the driver options of a mount if the volume exists, and tapmesh would mount other storage or refuse the
+ * task. @returns the service without such options, so that each node mounts what it did
+ */
+export function withRealOptions(service: PlannedService, hosts: readonly PairedHost[], { notes }: Findings): PlannedService {
+  const ignored = hosts.flatMap(host => usesOn(service, host).flatMap(({ from, index, isCurrent, mount }) => {
+    const volume = host.report!.volumes.find(({ name }) => name === from)
+    const [wanted, options] = [mount.driverOptions, volume?.options]
+    const isOther = wanted !== undefined && volume !== undefined && (options === undefined || (isCurrent
+      && (wanted.type !== options.type || wanted.device !== options.device || withoutPasswords(wanted.o ?? '') !== options.o)))
+    return isOther ? { index, place: `${from} on ${host.node.name}` } : []
+  }))
+  if (ignored.length === 0) return service
+  notes.push(`service ${service.spec.Name}: it loses the driver options that Docker ignores for `
+    + `${[...new Set(ignored.map(({ place }) => place))].join(', ')}, which has others; REMOVE THEM FROM ITS STACK FILE, `
+    + 'because tapmesh applies them')
+  const mounts = service.request.mounts!.map((mount, n) =>
+    ignored.some(({ index }) => index === n) ? { ...mount, driverOptions: undefined } : mount)
+  return { ...service, request: { ...service.request, mounts } }
+}
+
+/** A volume of tapmesh on any node would attract a slot, also if Swarm has none of that name. */
+function checkExisting(copies: readonly PlannedCopy[], sources: readonly Source[],
+  { existing, hosts, services }: VolumeScope, { problems }: Findings): void {
+  for (const { isUsed, name, node } of existing) {
+    const copy = copies.find(one => one.node === node.id && one.to === name)
+    const users = services.filter(({ spec }) =>
+      namedVolumesOf(spec).includes(name)
+      || sources.some(({ uses }) => uses.some(use => use.service.spec === spec && use.mount.source === name))
+    )
+    if (copy === undefined && users.length === 0) continue
+    const report = hosts.find(host => host.node.id === node.id)?.report
+    const own = report?.ownVolumes.find(one => one.name === name)
+    const isCopy = users.some(({ isFresh, record }) => !isFresh && record.id === own?.migration)
+      || (own?.migration === copy?.mark && copy !== undefined
+        && (copy.after !== null || users.length === 0 || isUsed !== true))
+    const isSameStorage = own?.device !== undefined
+      && sources.some(({ volume }) => volume.name === name && volume.options?.device === own.device)
+    // Once tapmesh runs the services, their tasks use the copies, and create further volumes.
+    const isOfTasks = users.some(({ record }) => record.phase === 'starting')
+    // An earlier run has copied it, and then drained its node.
+    const isDrainedCopy = report === null && isUsed !== true
+    if (isCopy || isSameStorage || isOfTasks || isDrainedCopy) continue
+    problems.push(
+      `volume ${name} on ${node.name}: tapmesh already has one${
+        own?.migration === undefined ? '' : ', from an earlier migration'
+      }; save what you need of it with \`tapmesh volume export\`, and run \`tapmesh volume rm ${name}\` on that node`,
+    )
+  }
+}
+
+const matchesParts = (parts: readonly string[], gap: string, name: string): boolean =>
+  new RegExp(`^${parts.map(part => part.replaceAll(/\W/g, '\\$&')).join(gap)}$`).test(name)
+
+const matches = (pattern: string, name: string): boolean => matchesParts(pattern.split(/\*+/), '.*', name)
 
 /** Whether the source of a mount can have this value, whatever fills its placeholders. */
-export function mayMatch(source: string, name: string): boolean {
-  const pattern = source.split(/\{\{.*?\}\}/).map(part => part.replaceAll(/\W/g, '\\$&')).join('.+')
-  return new RegExp(`^${pattern}$`).test(name)
-}
-
-function chooseCopies(members: readonly Member[], hosts: readonly PairedHost[]): VolumeCopy[] {
-  const uses = members.flatMap(member =>
-    slotNodesOf(member).flatMap((id, n) =>
-      hosts.flatMap(({ node, report, swarm }) => {
-        const { Mode, Name } = member.spec
-        const targets = volumeNames(member, n + 1, swarm, { service: serviceIdOf(Name), node: node.id,
-          hostname: node.name })
-        return namesInSwarm(member, n + 1, swarm).flatMap((from, at) => {
-          const volume = report?.volumes.find(({ name }) => name === from)
-          const slots = id === swarm.ID && Mode.Replicated ? [`${Name}.${n + 1}`] : []
-          return volume === undefined ? []
-            : [{ node: node.id, from, to: targets[at]!, slots, bytes: volume.bytes, isCurrent: id === swarm.ID,
-              isUnplaced: id === null, hasDevice: volume.device !== undefined }]
-        })
-      })
-    )
-  )
-  // A volume with a device costs nothing, and a task may need it on any node. If no task has a node, Swarm could use any.
-  const current = new Set(uses.filter(({ isCurrent }) => isCurrent).map(({ from }) => from))
-  const chosen = uses.filter(use => use.isCurrent || use.hasDevice || (use.isUnplaced && !current.has(use.from)))
-  return [...Map.groupBy(chosen, ({ node, to }) => `${node}/${to}`).values()].map(same => {
-    const { bytes, from, node, to } = same[0]!
-    return { node, from, to, bytes, slots: same.flatMap(({ slots }) => slots) }
-  })
-}
+export const mayMatch = (source: string, name: string): boolean => matchesParts(source.split(/\{\{.*?\}\}/), '.+', name)

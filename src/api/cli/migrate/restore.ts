@@ -1,0 +1,212 @@
+// Starts a service in Swarm again: each slot on its node, with the ports and the previous specification that it had.
+//
+// Swarm knows nothing of volumes, and has no way to place a slot. So the service gains its replicas a few at a time, while
+// all other nodes are paused. Every step can be repeated after an interruption.
+import { isDeepStrictEqual } from 'node:util'
+import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
+import { type Engine, hasEnded, hasLocalData, isWanted, type SwarmNode, type SwarmService, type SwarmSpec,
+  type SwarmTask, tasksOf, updateObject } from './engine.ts'
+import type { Member } from './member.ts'
+import { hasTemplate } from './outdated.ts'
+import { previousFor, startsFirst } from './previous.ts'
+import { hasAutomaticPorts, originalSpec, placed, recordOf, stoppedSpec, updateSwarmService,
+  withRecord } from './record.ts'
+import { waitUntilStopped } from './stop.ts'
+import type { Session, Swarm } from './swarm.ts'
+import { REACTION_MS_MAX, waitFor } from './wait.ts'
+
+/** For a step after which the service can also start in another way. */
+const ATTEMPT_MS_MAX = 20_000
+/** It takes no number. */
+const SPARE_PORT = { Protocol: 'tcp', TargetPort: 1, PublishMode: 'host' } as const
+
+/** Pauses and activates the nodes of the Swarm that the user has left active. */
+export class Gate {
+  readonly #engine: Engine
+  /** By ID. Unknown at first. */
+  readonly #isOpen: Map<string, boolean | undefined>
+
+  constructor(engine: Engine, ids: readonly string[]) {
+    this.#engine = engine
+    this.#isOpen = new Map(ids.map(id => [id, undefined]))
+  }
+
+  has(id: string | null | undefined): id is string {
+    return this.#isOpen.has(id ?? '')
+  }
+
+  /** Pauses the others first. @param ids default: all */
+  async open(ids: readonly string[] = [...this.#isOpen.keys()]): Promise<void> {
+    for (const isOpen of [false, true]) {
+      for (const [id, wasOpen] of this.#isOpen) {
+        if (ids.includes(id) !== isOpen || wasOpen === isOpen) continue
+        const Availability = isOpen ? 'active' : 'pause'
+        this.#isOpen.set(id, undefined)
+        await updateObject<SwarmNode>(this.#engine, `/nodes/${id}`,
+          ({ Spec }) => [Availability, 'drain'].includes(Spec.Availability) ? null : { ...Spec, Availability })
+        this.#isOpen.set(id, isOpen)
+      }
+    }
+  }
+}
+
+type Job = Readonly<{ session: Session; member: Member; swarm: Swarm; gate: Gate; final: SwarmSpec }>
+
+/**
+ * All nodes are active afterwards. After a failure they may stay paused, because a slot could start on any of them.
+ * @param member without the slots that must not run
+ */
+export async function restore(session: Session, member: Member, swarm: Swarm, gate: Gate): Promise<void> {
+  const { engine, report } = session
+  const { record, spec, swarm: { ID } } = member
+  const job = { session, member, swarm, gate, final: originalSpec(spec, record) }
+  if (recordOf((await engine.json<SwarmService>(`/services/${ID}`)).Spec) === null) {
+    if (await hasFinalSpec(job)) return release(job)
+    await reset(job)
+  }
+  const { spec: previous } = previousFor(member, swarm)
+  try {
+    await start(job, previous)
+  } catch (error) {
+    if (!(error instanceof SwapError)) throw error
+    report(`Warning: ${spec.Name} does not get its previous specification back: ${error.message}`)
+    await reset(job)
+    await start(job, job.final)
+  }
+}
+
+class SwapError extends Error {}
+
+const update = ({ member, session }: Job, spec: SwarmSpec): Promise<void> =>
+  updateSwarmService(session.engine, member.swarm.ID, () => spec)
+
+const tasksNow = async ({ member, session }: Job): Promise<SwarmTask[]> =>
+  (await tasksOf(session.engine, [member.swarm.ID])).filter(({ DesiredState }) => DesiredState !== 'remove')
+
+async function reset(job: Job): Promise<void> {
+  const { member, session, swarm } = job
+  await update(job, stoppedSpec(member.spec, member.record))
+  await waitUntilStopped(session, [member], swarm)
+}
+
+async function hasFinalSpec(job: Job): Promise<boolean> {
+  const { final, member, session } = job
+  const { Spec } = await session.engine.json<SwarmService>(`/services/${member.swarm.ID}`)
+  return isDeepStrictEqual(Spec.Mode, final.Mode) && hasTemplate(Spec.TaskTemplate, final)
+    && (await tasksNow(job)).every(task => !isWanted(task) || hasTemplate(task.Spec, final))
+}
+
+/**
+ * Swarm's previous specification is whatever the service had before its last update. So the last two updates are to the
+ * previous version and back, while all nodes are paused and no task of that version can start. Swarm replaces the task of
+ * one slot with it, which therefore starts twice, unless it is the only one.
+ */
+async function start(job: Job, previous: SwarmSpec): Promise<void> {
+  const { final, gate, member: { record, spec } } = job
+  const replicas = final.Mode.Replicated?.Replicas ?? 0
+  const isOther = !hasTemplate(previous.TaskTemplate, final)
+  await clearHistory(job)
+  await reservePorts(job)
+  if (!isOther || replicas > 1 || startsFirst(spec)) await placeSlots(job, spec.Mode.Replicated ? record.nodes : [])
+  if (isOther) await gate.open([])
+  try {
+    await update(job, previous)
+    if (isOther && replicas > 0) {
+      // An update that follows too soon would not see the task, and leave it.
+      await waitFor(async () =>
+        (await tasksNow(job)).some(task => isWanted(task) && !hasTemplate(task.Spec, final))
+          ? undefined : 'Swarm has not started the update', ATTEMPT_MS_MAX)
+    }
+    await update(job, final)
+    await waitFor(async () => await hasFinalSpec(job) ? undefined : 'Swarm has not replaced its task', ATTEMPT_MS_MAX)
+  } catch (error) {
+    throw error instanceof TapmeshError && previous !== final ? new SwapError(messageOf(error)) : error
+  }
+  await release(job)
+}
+
+/** Gives a slot that waits its node, once its last task has exited, and then makes all nodes active. */
+async function release(job: Job): Promise<void> {
+  const { gate, member: { record, spec } } = job
+  const tasks = await tasksNow(job)
+  const waiting = tasks.find(task => isWanted(task) && !task.NodeID && gate.has(record.nodes[(task.Slot ?? 0) - 1]))
+  if (waiting !== undefined) {
+    await waitFor(async () =>
+      (await tasksNow(job)).some(task => !isWanted(task) && task.NodeID && !hasEnded(task))
+        ? `a task of ${spec.Name} has not exited` : undefined,
+      (spec.TaskTemplate.ContainerSpec?.StopGracePeriod ?? 0) / 1e6 + REACTION_MS_MAX)
+    await gate.open([record.nodes[waiting.Slot! - 1]!])
+    await waitForNodes(job, [waiting.Slot!])
+  }
+  await gate.open()
+}
+
+/** Swarm would take the earlier task of a slot for one that has finished. Each update at 0 replicas removes some. */
+async function clearHistory(job: Job): Promise<void> {
+  const { member: { spec, swarm: { ID } }, session: { engine } } = job
+  await waitFor(async () => {
+    const { Spec } = await engine.json<SwarmService>(`/services/${ID}`)
+    if (Spec.Mode.Replicated?.Replicas !== 0 || (await tasksNow(job)).length === 0) return undefined
+    await update(job, Spec)
+    return `Swarm has not removed the earlier tasks of ${spec.Name}`
+  })
+}
+
+/**
+ * Swarm keeps the number of a port when the service stops naming it. It only notices that change if the count of the ports
+ * changes too; otherwise it would replace the tasks at each update.
+ */
+async function reservePorts(job: Job): Promise<void> {
+  const { member: { record, spec, swarm: { ID } }, session: { engine } } = job
+  if (!hasAutomaticPorts(record) || (await tasksNow(job)).some(isWanted)) return
+  const stopped = stoppedSpec(spec, record)
+  for (const Ports of [[...record.ports, SPARE_PORT], record.wantedPorts!]) {
+    await update(job, { ...stopped, EndpointSpec: { ...spec.EndpointSpec, Ports } })
+    await waitFor(async () =>
+      (await engine.json<SwarmService>(`/services/${ID}`)).Endpoint?.Ports?.length === Ports.length
+        ? undefined : `Swarm has not allocated the ports of ${spec.Name}`
+    )
+  }
+}
+
+/** Slots that follow each other on one node are added together. */
+async function placeSlots(job: Job, nodes: readonly (string | null)[]): Promise<void> {
+  const { final, gate, member: { record, swarm: { ID } }, session: { engine } } = job
+  const present = (await engine.json<SwarmService>(`/services/${ID}`)).Spec.Mode.Replicated?.Replicas ?? 0
+  // The last step of an interrupted run may still need its node.
+  for (let replicas = Math.max(present, 1), first = 1; replicas <= nodes.length; first = ++replicas) {
+    const node = nodes[replicas - 1]
+    while (replicas > present && replicas < nodes.length && nodes[replicas] === node) replicas++
+    await gate.open(gate.has(node) ? [node] : undefined)
+    const { EndpointSpec, TaskTemplate } = final
+    const step = placed(final, { replicas, constraints: TaskTemplate.Placement?.Constraints ?? [],
+      ports: EndpointSpec?.Ports ?? [] })
+    if (replicas > present) await update(job, withRecord(step, record))
+    await waitForNodes(job, Array.from({ length: replicas - first + 1 }, (_, n) => first + n)
+      .filter(slot => nodes[slot - 1] === node))
+  }
+}
+
+/** A slot that did not run, or has no local data, may stay without its node. */
+async function waitForNodes(job: Job, slots: readonly number[]): Promise<void> {
+  const { gate, member: { record, spec }, session, swarm } = job
+  const wanted = record.nodes[slots[0]! - 1]
+  const isIdle = !gate.has(wanted) || slots.every(slot => record.idle?.includes(String(slot)))
+  const isNeeded = hasLocalData(spec) && !isIdle
+  const node = swarm.nodes.find(({ ID }) => ID === wanted)?.Description.Hostname
+  await waitFor(async () => {
+    const tasks = await tasksNow(job)
+    const isSettled = (slot: number): boolean => tasks.some(task => task.Slot === slot
+      && (isWanted(task) || task.Status.State !== 'shutdown') && Boolean(task.NodeID || (isIdle && task.Status.Err)))
+    const slot = slots.find(one => !isSettled(one))
+    const cause = tasks.find(task => task.Slot === slot && isWanted(task))?.Status.Err ?? 'no reason'
+    return slot === undefined ? undefined
+      : `Swarm has not placed ${spec.Name}.${slot} on ${node ?? 'a node'} (${cause})`
+  }, isNeeded ? REACTION_MS_MAX : ATTEMPT_MS_MAX).catch(async (error: unknown) => {
+    if (!(error instanceof ConflictError)) throw error
+    if (!isNeeded) return session.report(`Warning: ${error.message}`)
+    await reset(job)
+    await gate.open()
+    throw error
+  })
+}
