@@ -58,6 +58,21 @@ test('the listed nodes that gossip does not reach are called every 5 s, except r
   t.deepEqual(await poll(), ['10.0.0.4', '192.0.2.4'], 'behind NAT also at the local address')
 })
 
+test('a node that was last seen with another port is also called at the port of this node', async t => {
+  const { addNode, cluster, poll } = setUp()
+  const called = []
+  cluster.rpc.member = async ({ host, port }) => {
+    called.push(`${host}:${port}`)
+    throw new RpcError('unreachable', '')
+  }
+  addNode('n3', { hidden: true })
+  addNode('n4', { hidden: true, meshPort: 7947 })
+  addNode('n5', { hidden: true, meshPort: 7947, address: cluster.address.host })
+  await poll()
+  t.deepEqual(called, ['192.0.2.3:7946', '192.0.2.4:7947', '192.0.2.4:7946', `${cluster.address.host}:7947`],
+    'but never this node itself')
+})
+
 test('eight calls run at once, none twice, and the nodes that have waited longest come first', async t => {
   const { addNode, called, clock, poll, reconnection } = setUp()
   for (let n = 10; n < 20; n += 1) addNode(`n${n}`, { hidden: true })

@@ -10,6 +10,7 @@ import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { meshAddressOf } from '../../store/records/addresses.ts'
+import type { NodeRow } from '../../store/records/shapes.ts'
 import type { CertificateRenewal } from './certificate-renewal.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { isPresent } from './show.ts'
@@ -92,11 +93,7 @@ export class Reconnection {
     const present = this.#present()
     const missing = [...cluster.records.nodes]
       .filter(([id]) => id !== this.#nodeId && !present.has(id) && !revocations.has(id))
-    // A local address behind NAT is found by probes that need the keys.
-    this.#callSome('listed', missing.flatMap(([, node]) => [cluster.route(meshAddressOf(node)),
-      ...node.localMeshAddress === undefined || sameAddress(cluster.address, cluster.localAddress) ? []
-        : [{ host: node.localMeshAddress, port: node.meshPort }]]
-    ))
+    this.#callSome('listed', missing.flatMap(([, node]) => this.#addressesOf(node)))
   }
 
   /** Changes nothing on either node. @throws RpcError */
@@ -166,6 +163,20 @@ export class Reconnection {
     if (peer.nodeId === this.#nodeId) this.#noteClone(theirs.addresses[0]!)
     const order = compareNotices(theirs.keys, this.#summary().keys)
     return { peer, address: theirs.addresses[0], keys: order === 0 ? 'equal' : order > 0 ? 'newer' : 'older' }
+  }
+
+  /** Where a node was last seen, and there at this node's port too: all nodes may have changed mesh.port at once. */
+  #addressesOf(node: NodeRow): MeshAddress[] {
+    const { cluster } = this.#parts
+    const own = [cluster.address, cluster.localAddress]
+    const known = [cluster.route(meshAddressOf(node))]
+    // A local address behind NAT is found by probes that need the keys.
+    if (node.localMeshAddress !== undefined && !sameAddress(cluster.address, cluster.localAddress)) {
+      known.push({ host: node.localMeshAddress, port: node.meshPort })
+    }
+    const { port } = cluster.address
+    const guessed = node.meshPort === port ? [] : known.map(({ host }) => ({ host, port }))
+    return [...known, ...guessed.filter(address => !own.some(one => sameAddress(one, address)))]
   }
 
   /** Those that have waited longest come first. */
