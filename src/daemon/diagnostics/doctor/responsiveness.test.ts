@@ -49,7 +49,8 @@ function partsOf({ daemon, doubt, isHeard, isLagging, isSelfLate, port = 7946, s
       return use({ observe: async () => ({ checks: [] }) })
     } },
     records: { nodes: new Map([['b', { address: OWN_HOST, meshPort: port }]]), voters: new Map(),
-      facts: { volumesOn: () => new Map(), nodes: new Map(), onPartition: 'continue' } },
+      facts: { volumesOn: () => new Map(), nodes: new Map([...'abc'].map(id => [id, { level: 9 }])),
+        onPartition: 'majority' } },
   }
   const cluster = {
     view: () => ({}),
@@ -93,6 +94,8 @@ test('a ready node that does not respond is a finding with its cause', async t =
     [{ daemon: 'exited', isHeard: true }, /^a → b: TCP port 7946 is blocked/],
     [{ daemon: 'dropped' }, /^b: \S+ has stopped responding/],
     [{ daemon: 'exited' }, /^b: the daemon is not running/],
+    [{ daemon: 'exited', port: 7947 },
+      /^b: nothing listens on TCP port 7947 .* has stopped, or its mesh.port has changed/],
     [{ daemon: 'exited', status: () => 'Restarting' }, null],
     [{ daemon: 'restarted' }, null],
     [{ daemon: 'older' }, null],
@@ -118,6 +121,7 @@ test('the gossip port of a down node counts as blocked only if its daemon keeps 
   t.regex(await run({ daemon: 'starved' }), /short of CPU/)
   t.regex(await run({ daemon: 'prompt', isSelfLate: true }), /a, which called it, is overloaded/)
   t.regex(await run({ daemon: 'stopped', doubt: 'silent', status: () => 'Ready' }), /it is stopped/)
+  t.regex(await run({ daemon: 'prompt' }), /no majority/)
   let looks = 0
   t.is(await run({ daemon: 'prompt', status: () => ++looks < 4 ? 'Down' : 'Ready' }), '[]', 'it is returning')
 })

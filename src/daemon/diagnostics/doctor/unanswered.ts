@@ -1,4 +1,5 @@
 // Why a node that counts as ready has not sent its findings.
+import { parseHostPort } from '../../../base/ip.ts'
 import { hostOf } from '../../../cluster/mesh/address.ts'
 import type { NodeView } from '../../orchestrator/membership/views.ts'
 import type { DoctorParts, Problem } from './check.ts'
@@ -7,9 +8,22 @@ import { isHeard, responsivenessIn, responsivenessOf, stalledProblem } from './r
 type Parts = Pick<DoctorParts, 'clock' | 'cluster' | 'config' | 'history' | 'state'>
 type Failure = Readonly<{ error: unknown; hasGreeted: boolean; isSelfLate: boolean }>
 
-export function notRunningProblem(name: string, address: string): Problem {
-  return { node: name, text: `the daemon is not running, but host ${address} is reachable`,
-    mend: `systemctl start tapmesh   # on ${name}` }
+/**
+ * For a node whose host refuses connections at `mesh`, its last known gossip address. If that has another port than
+ * this node, the cluster may be changing mesh.port, and the daemon may be running.
+ */
+export function refusedProblem(name: string, mesh: string, ownPort: number): Problem {
+  const { host, port } = parseHostPort(mesh, ownPort)
+  const start = `systemctl start tapmesh   # on ${name}`
+  if (port === ownPort) {
+    return { node: name, text: `the daemon is not running, but host ${host} is reachable`, mend: start }
+  }
+  return {
+    node: name,
+    text: `nothing listens on TCP port ${port} of ${host}: the daemon has stopped, or its mesh.port has changed`,
+    mend: `${start}\nif it is running, set mesh.port to ${ownPort} there too, restart it, and allow TCP and UDP port `
+      + `${ownPort} between the nodes`,
+  }
 }
 
 /** Null if the node has rejected the request, or has left or restarted meanwhile. */
@@ -39,7 +53,7 @@ export async function unansweredProblem(parts: Parts, node: NodeView, { error, h
       text: `TCP port ${port} is blocked, although gossip arrives: large updates, secrets and logs are not transferred`,
       mend: `allow TCP port ${port} from ${self} on ${name}` }
   }
-  return found === 'refused' ? notRunningProblem(name, address)
+  return found === 'refused' ? refusedProblem(name, mesh, parts.config.mesh.port)
     : { node: name, text: `${address} has stopped responding`, mend: `check that ${name} is running and connected` }
 }
 

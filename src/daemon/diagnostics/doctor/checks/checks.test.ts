@@ -69,9 +69,11 @@ test('certificates, releases', t => {
 })
 
 test('down nodes, port holders, missing rules and leftovers', t => {
-  const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
+  const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', ownPort: 7946,
+    self: '192.168.56.11' }
   t.regex(downWords('daemon', place, '').mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
   t.regex(downWords('refused', place, '').mend, /^systemctl start tapmesh/)
+  t.regex(downWords('refused', { ...place, ownPort: 7947 }, '').text, /port 7946 .* or its mesh.port has changed$/)
   t.regex(downWords('silent', place, 'tapmesh node rm node3').mend, /^if the host and its daemon are running, allow TCP and UDP port 7946 [^]*node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
   const failed = (feature, family) => ({ feature, family, error: new Error('nft is not installed') })

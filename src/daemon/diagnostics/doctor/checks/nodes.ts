@@ -10,7 +10,7 @@ import { lacksMajority } from '../../../store/records/majority.ts'
 import { type Check, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, NAME_IN_USE,
   type Problem } from '../check.ts'
 import { responsivenessOf, stalledProblem, watchOwnLag } from '../responsiveness.ts'
-import { notRunningProblem } from '../unanswered.ts'
+import { refusedProblem } from '../unanswered.ts'
 import { exclusionProblem } from './membership.ts'
 
 const NAME = 'nodes'
@@ -28,11 +28,9 @@ export const nodes: Check = {
     if (parts.state.link === null) return IN_NO_CLUSTER
     const { records } = parts.state.link
     if (cluster.view()?.nameHolder !== undefined) return NAME_IN_USE
-    // Include nodes that have just fallen silent, and have not been declared dead yet.
-    const silent = silentPeers(cluster)
     const isSelfLate = watchOwnLag(parts)
     const all = cluster.nodes()
-    const asked = all.filter(({ id, status }) => status !== 'Ready' || silent.has(id))
+    const asked = absentNodes(cluster)
     const own = all.find(node => node.self)
     const main = hostOf(own?.mesh ?? parts.plane.underlay.address)
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
@@ -70,10 +68,13 @@ export const nodes: Check = {
         if (!isDown()) return []
         if (response !== 'prompt') answer = response === 'refused' ? 'refused' : 'silent'
       }
-      const { mend, text } = excluded ?? downWords(answer, { address: hostOf(mesh), mesh, name, self }, removal)
+      const place = { address: hostOf(mesh), mesh, name, ownPort: parts.config.mesh.port, self }
+      const { mend, text } = excluded ?? downWords(answer, place, removal)
       return [{ node: name, text, mend }]
     }))
-    const unheard = asked.filter(({ status }) => status !== 'Restarting')
+    // A daemon that has just started may have found the others meanwhile.
+    const stillAbsent = new Set(absentNodes(cluster).map(({ id }) => id))
+    const unheard = asked.filter(({ id, status }) => status !== 'Restarting' && stillAbsent.has(id))
     const isMinority = needsMajority(records.facts.onPartition, records.facts.nodes) && unheard.length * 2 >= all.length
     const gone = unheard.filter(({ id }) => !running.has(id))
     const minority = !isMinority ? [] : [minorityProblem(unheard, all.length,
@@ -85,11 +86,17 @@ export const nodes: Check = {
   },
 }
 
+/** Includes nodes that have just fallen silent, and have not been declared dead yet. */
+function absentNodes(cluster: DoctorParts['cluster']): NodeView[] {
+  const silent = silentPeers(cluster)
+  return cluster.nodes().filter(({ id, status }) => status !== 'Ready' || silent.has(id))
+}
+
 function silentPeers(cluster: DoctorParts['cluster']): ReadonlySet<string | null> {
   return new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
 }
 
-type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
+type Place = Readonly<{ address: string; mesh: string; name: string; ownPort: number; self: string }>
 
 /** @param warning null: enough daemons are running, so no node needs to be removed */
 function minorityProblem(unheard: readonly NodeView[], total: number, warning: string | null): Problem {
@@ -109,12 +116,12 @@ function restartWords(name: string, seconds: number): Problem {
 }
 
 /** @param removal how to remove the node */
-export function downWords(answer: Answer, { address, mesh, name, self }: Place, removal: string): Problem {
+export function downWords(answer: Answer, { address, mesh, name, ownPort, self }: Place, removal: string): Problem {
   const port = mesh.split(':').at(-1)
   switch (answer) {
     case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
       + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
-    case 'refused': return notRunningProblem(name, address)
+    case 'refused': return refusedProblem(name, mesh, ownPort)
     default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
       mend: `if the host and its daemon are running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
         + 'if its address has changed, run: tapmesh join NEW_ADDRESS\n'
