@@ -55,6 +55,15 @@ const SERVICES: readonly Difference[] = [
     reason: 'Earlier releases ignored both, and an unchanged file must restart nothing',
   },
   {
+    subject: 'Publishing another ingress port',
+    tapmesh: 'Keeps the tasks; the first port of a service replaces them',
+    swarm: 'Every port replaces the tasks',
+    reason: 'Only the first port gives a task another interface',
+    checks: {
+      'updates: second published port': { tapmesh: '1 kept, 0 new', swarm: '0 kept, 1 new' },
+    },
+  },
+  {
     subject: 'Rollback after an update and a scale',
     tapmesh: 'Undoes the update and keeps the scale',
     swarm: 'Undoes the scale',
@@ -433,6 +442,15 @@ const CONTAINERS: readonly Difference[] = [
     reason: 'It lets a container create [device files](../explanation/security.md#devices); `--cap-add` grants it',
     checks: {
       'inside: capabilities': { tapmesh: 'CapEff: 00000000a00425fb', swarm: 'CapEff: 00000000a80425fb' },
+    },
+  },
+  {
+    subject: 'User namespaces in a container, as with `unshare -U`',
+    tapmesh: 'Allowed; [you can refuse them](../explanation/security.md#system-calls)',
+    swarm: 'Refused without `SYS_ADMIN`',
+    reason: "Containers get podman's seccomp profile, which allows more than Docker's",
+    checks: {
+      'inside: user namespace': { tapmesh: 'allowed', swarm: 'failed' },
     },
   },
   {

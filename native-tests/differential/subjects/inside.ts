@@ -36,6 +36,7 @@ async function defaults(side: Side): Promise<void> {
     'modes of generated files': 'stat -c "%n %a" /etc/hosts /etc/hostname /etc/resolv.conf /dev/shm /tmp',
     'capabilities': status('CapEff'),
     'seccomp and new privileges': `${status('Seccomp')}; ${status('NoNewPrivs')}`,
+    'user namespace': 'unshare -U true && echo allowed',
     'blocked signals': status('SigBlk'),
     'soft limit of open files': 'awk \'/open files/ { print $4 == $5 ? "the hard limit" : $4 }\' /proc/1/limits',
     'devices': 'ls /dev | grep -vx core | xargs',

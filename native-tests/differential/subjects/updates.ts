@@ -37,6 +37,10 @@ async function replacements(side: Side): Promise<void> {
   side.check('rollback after an update and a scale',
     `${Mode.Replicated.Replicas} replicas with ${TaskTemplate.ContainerSpec.Env.toSorted()}`)
   await side.remove('app')
+
+  await side.sh(`create --name web -p 8182:80 ${ON_NODE1} ${BOX}`)
+  await side.keeps('second published port', 'web', 'update --publish-add 8183:80 web')
+  await side.remove('web')
 }
 
 /** Each task appends to a file when it starts and when it gets the stop signal. */

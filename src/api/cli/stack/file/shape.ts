@@ -49,7 +49,7 @@ export const IGNORED: Readonly<Record<string, string>> = {
   platform: 'each node pulls the image for its own platform',
   privileged: "tasks have Docker's default capabilities",
   restart: 'use deploy.restart_policy',
-  security_opt: "tasks use Docker's default seccomp profile",
+  security_opt: "tasks use podman's default seccomp profile",
   shm_size: '/dev/shm is always 64 MiB',
   userns_mode: 'tasks do not use user namespaces',
 }
