@@ -69,10 +69,11 @@ export async function untilKeysMayRotate({ client }: TestDaemon): Promise<void> 
 }
 
 /** Starts "node2" and joins it to the cluster of `manager` as a worker. */
-export async function addWorker(t: ExecutionContext, { address, client }: TestDaemon): Promise<TestDaemon> {
-  const worker = await startNode(t, 'node2')
+export async function addWorker(t: ExecutionContext, { address, client }: TestDaemon,
+  name = 'node2'): Promise<TestDaemon> {
+  const worker = await startNode(t, name)
   await worker.client.joinCluster({ token: (await client.joinToken('worker')).token, seeds: [address] })
-  await until(async () => (await client.nodes()).filter(({ status }) => status === 'Ready').length === 2,
-    'node2 to be ready')
+  await until(async () => (await client.nodes()).some(node => node.name === name && node.status === 'Ready'),
+    `${name} to be ready`)
   return worker
 }

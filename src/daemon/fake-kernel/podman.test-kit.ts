@@ -33,7 +33,10 @@ export function runSkopeo(words: readonly string[]): Ran {
   return { exitCode: 0, output: JSON.stringify({ schemaVersion: 2, manifests }) }
 }
 
-/** A saved archive is the list of its names. @param words the global options, each with a value, and then the command */
+/**
+ * A saved archive is the list of its names. The registry gone.test has no image.
+ * @param words the global options, each with a value, and then the command
+ */
 export function runPodman(words: readonly string[]): Ran {
   const store = words[words.indexOf('--root') + 1]!
   if (!stores.has(store)) stores.set(store, new Set())
@@ -54,6 +57,7 @@ export function runPodman(words: readonly string[]): Ran {
   switch (command === 'image' ? second : command) {
     case 'pull':
       if (words.includes('--cert-dir')) return { exitCode: 125, output: `Trying to pull ${withRegistry(last)}...\n` }
+      if (last.startsWith('gone.test/')) return { exitCode: 125, output: 'Error: manifest unknown' }
       return done(`Trying to pull ${withRegistry(last)}...\n${found?.Id ?? add(withRegistry(last))}\n`)
     case 'load': {
       const names = (readOrEmpty(last) || `localhost/${basename(last, '.tar')}:1`).split(',')

@@ -5,7 +5,7 @@ import { until } from '../../../base/until.test-kit.ts'
 import { processes } from '../../../daemon/fake-kernel/processes.test-kit.ts'
 import { withLock } from './lock.ts'
 import { MIGRATION_LABEL, recordOf } from './record.ts'
-import { type FakeSwarm, type Intercept, startBoth, volume } from './swarm.test-kit.ts'
+import { type FakeSwarm, type Intercept, startBoth, volume, withImage } from './swarm.test-kit.ts'
 
 const CHANGES = /^\w+ (?:create|update|remove|import|load|pull)/
 
@@ -43,10 +43,11 @@ test('a migration and its rollback survive an interruption at each step, and nev
   swarm.addService('db', { on: ['node2'], network: 'back',
     container: { ...volume('data'), ...swarm.addSecret('password', 'hunter2') } })
   swarm.addService('agent', { network: 'back' })
-  const before = structuredClone(swarm.services.map(({ Spec }) => Spec))
+  for (const service of swarm.services) service.PreviousSpec = withImage(service.Spec, 'local/app:0')
+  const before = structuredClone(swarm.services.map(({ PreviousSpec, Spec }) => [Spec, PreviousSpec]))
 
   const steps = await dieAtEachStep(intercept => migrate({}, intercept), async what => {
-    if (!/createService|importVolume/.test(what)) return
+    if (!/createService|node2 importVolume/.test(what)) return
     t.deepEqual([...swarm.running('db'), ...swarm.running('agent')], [], what)
     if (what.includes('createService')) t.is(await valueIn('node2', 'data'), 'current')
   })
@@ -55,20 +56,23 @@ test('a migration and its rollback survive an interruption at each step, and nev
     'importVolume data', 'createService db']) t.true(steps.some(one => one.includes(step)), step)
   t.deepEqual(await placesOf('db'), ['node2'])
   t.deepEqual((await placesOf('agent')).sort(), ['node1', 'node2'])
-  t.deepEqual(await daemons['node1']!.client.volumes(), [])
+  t.is(await valueIn('node1', 'data'), 'outdated')
   t.like(await client.node('node2'), { labels: { disk: 'ssd' } })
   t.like(await client.network('back'), { subnet: '10.7.0.0/24', attachable: false })
   await t.notThrowsAsync(client.createSecret({ name: 'password', data: btoa('hunter2'), keep: true }))
-  t.deepEqual(await migrate(), { output: 'Nothing to migrate', error: '' })
+  t.regex((await migrate()).output,
+    /^volume data on node1 .* an earlier migration has copied it.*\nNothing to migrate$/s)
 
   writeFileSync(`${(await daemons['node2']!.client.volume('data')).mountpoint}/value`, 'newer')
   t.regex((await migrate({ rollback: true, dryRun: true })).output, /volume data on node2: WHAT WAS WRITTEN SINCE/)
-  swarm.onStart = async () => {
+  swarm.onStart = async (_, task) => {
+    t.is(task.Spec.ContainerSpec.Image, 'local/app:1')
     for (const daemon of Object.values(daemons))
       t.false((await daemon.client.tasks()).some(({ state }) => state === 'running'))
   }
   await dieAtEachStep(intercept => migrate({ rollback: true }, intercept), async () => {})
-  t.deepEqual(swarm.services.map(({ Spec }) => Spec), before)
+  t.deepEqual(swarm.services.map(({ PreviousSpec, Spec }) => [Spec, PreviousSpec]), before)
+  t.deepEqual(swarm.nodes.map(({ Spec }) => Spec.Availability), ['active', 'active'])
   t.deepEqual(swarm.running('db').map(({ NodeID }) => NodeID), ['swarm-node2'])
   t.is(swarm.running('agent').length, 2)
   t.deepEqual(await client.services(), [])
@@ -133,10 +137,11 @@ test('a digest is pulled, driver options are kept, and a drained node is drained
   swarm.addVolume('node1', 'media', 'x', { Options: { type: 'nfs', o: 'addr=192.0.2.1', device: ':/media' } })
   swarm.addService('idle', { on: [], container: volume('media') })
   const [image] = (await client.pullImage('docker.io/library/web:1')).digests
+  await client.removeImage('docker.io/library/web:1')
   swarm.addService('web', { on: ['node1'], container: { Image: `web:1@${image!.split('@')[1]}` } })
   const { error, output } = await migrate()
   t.is(error, '')
-  t.regex(output, /drain node node2.*pull image web:1 on node1.*create volume media on node1, for :\/media/s)
+  t.regex(output, /pull image web:1 on node1.*create volume media on node1, for :\/media.*drain node node2/s)
   t.like(await client.volume('media'), { options: { type: 'nfs', o: 'addr=192.0.2.1', device: ':/media' } })
   t.like(await client.node('node2'), { availability: 'Drain' })
   t.like((await client.serviceTasks('web'))[0], { image: `web:1@${image!.split('@')[1]}` })
@@ -176,11 +181,12 @@ test('the plan names what cannot move, and nothing changes', async t => {
   for (const text of ['Swarm node node3 is down', 'volume taken on node2: tapmesh already has one',
     'container backup uses it too', 'service logs: Swarm deletes its anonymous volumes',
     'its driver "rexray"', 'secret needed: no running task holds it', 'job job: it is running', 'has the slots 3',
-    'service twice: tapmesh already has one']) t.true(problems.includes(text), text)
-  t.is(error, 'the plan has 9 problems, and nothing was changed')
+    'service twice: tapmesh already has one', 'service logs: on node2, the name local/app:1 no longer stands'])
+    t.true(problems.includes(text), text)
+  t.is(error, 'the plan has 10 problems, and nothing was changed')
   const discarding = await migrate({ discardAnonymousVolumes: true })
   t.regex(discarding.output, /deletes its anonymous volumes.*Problems:/s)
-  t.is(discarding.error, 'the plan has 8 problems, and nothing was changed')
+  t.is(discarding.error, 'the plan has 9 problems, and nothing was changed')
   t.deepEqual(changes.filter(what => CHANGES.test(what) && !what.endsWith('tapmesh-migrate-lock')), [])
 })
 
@@ -192,7 +198,7 @@ test('nothing stops without confirmation, with another secret of the same name, 
   t.is((await migrate({ confirm: () => Promise.reject(new Error('declined')) })).error, 'declined')
   t.deepEqual([await client.secrets(), await client.images()], [[], []])
   await client.createSecret({ name: 'key', data: btoa('two') })
-  t.regex((await migrate()).error, /cannot copy secret "key"/)
+  t.regex((await migrate({ dryRun: true })).output, /Problems:\n.*cannot copy secret "key"/)
   await client.removeSecret('key')
   t.regex((await migrate({ confirm: async () => void (swarm.tasks[0]!.NodeID = 'swarm-node2') })).error,
     /moved since the plan/)
@@ -203,7 +209,8 @@ test('a container that outlives its task, or a copy that fails, keeps the servic
   const { client, daemons, migrate, swarm } = await startBoth(t)
   swarm.addVolume('node2', 'data', 'x')
   const service = swarm.addService('db', { on: ['node2'], container: volume('data') })
-  const stray = { Id: '1', Names: ['/stray'], State: 'running', Labels: { 'com.docker.swarm.service.id': service.ID } }
+  const stray = { Id: '1', Names: ['/stray'], ImageID: 'sha256:1', State: 'running',
+    Labels: { 'com.docker.swarm.service.id': service.ID } }
   swarm.strays.set('swarm-node2', [stray])
   let listings = 0
   const { error } = await migrate({}, (what, call) => {
@@ -285,32 +292,34 @@ const startedIn = (swarm: FakeSwarm) => ({
 test('what has completed in either system runs in neither again', async t => {
   const { client, daemons, migrate, placesOf, swarm, valueIn } = await startBoth(t)
   addCompleted(swarm)
-  t.regex((await migrate({ dryRun: true })).output,
-    /seed: completed tasks .* 0 of 1 replica; `tapmesh service scale seed=1`/)
   await dieAtEachStep(intercept => migrate({}, intercept), async () => {})
-  t.deepEqual(await client.serviceTasks('seed'), [])
+  t.like(await client.serviceTasks('seed'), [{ state: 'complete', node: { name: 'node2' } }])
+  t.like(await client.service('pool'), { running: 2, completed: 1, spec: { replicas: 3 } })
+  t.deepEqual((await client.service('setup')).spec.task.constraints, [])
   t.is(await valueIn('node2', 'dump'), 'rows')
   t.deepEqual(await placesOf('setup'), ['node2'])
-  t.is((await placesOf('pool')).length, 2)
+  t.deepEqual(await placesOf('pool'), ['node2', 'node1'])
 
   const complete = async (service: string): Promise<void> => {
-    const [node, slot] = (await client.serviceTasks(service)).flatMap(task => [task.node!.name, task.slot])
+    const { node: { name: node }, slot } = (await client.serviceTasks(service)).find(({ state }) => state === 'running')
     const { pid } = (await daemons[node!]!.client.tasks()).find(({ name }) => name.startsWith(`${service}.${slot}.`))!
     processes.get(pid!)!.exit(0)
-    await until(async () => (await client.serviceTasks(service))[0]!.state === 'complete', `${service} to complete`)
+    await until(async () => (await client.serviceTasks(service)).find(task => task.slot === slot).state === 'complete',
+      `${service} to complete`)
   }
   await complete('setup')
   t.regex((await migrate({ rollback: true, confirm: () => complete('pool') })).error, /"pool" has completed or started/)
   t.regex((await migrate({ rollback: true, dryRun: true })).output, /1 of 3 replicas; `docker service scale pool=3`/)
   await dieAtEachStep(intercept => migrate({ rollback: true }, intercept), async () => {})
   t.deepEqual(startedIn(swarm), { seed: 0, setup: [], pool: 1 })
+  t.like(swarm.services[0], { Version: { Index: 1 }, Spec: { Mode: { Replicated: { Replicas: 1 } } } })
 })
 
 test('a task with a bind mount that completes during the migration runs once', async t => {
   const { client, daemons, migrate, swarm } = await startBoth(t)
   const Mounts = [{ Type: 'bind', Source: daemons['node1']!.folder, Target: '/files' }]
   swarm.addService('import', { on: ['node1'], restart: 'none', container: { Mounts } })
-  const { error, output } = await migrate({}, async (what, call) => {
+  const { error } = await migrate({}, async (what, call) => {
     const result = await call()
     if (!what.includes('createService')) return result
     const hasState = (wanted: string) => async () => (await client.serviceTasks('import'))[0]?.state === wanted
@@ -320,8 +329,8 @@ test('a task with a bind mount that completes during the migration runs once', a
     return result
   })
   t.is(error, '')
-  t.regex(output, /import keeps the constraints node\.id!=/)
-  t.is((await client.service('import')).generation, (await client.serviceTasks('import')).at(-1)!.generation)
+  t.like(await client.service('import'), { generation: 1, spec: { task: { constraints: [] } } })
+  t.is((await client.serviceTasks('import')).length, 1)
 })
 
 test('the rollback of an interrupted migration does not run completed tasks', async t => {
@@ -332,11 +341,12 @@ test('the rollback of an interrupted migration does not run completed tasks', as
   t.regex(failed.error, /^full/)
   t.is((await migrate({ rollback: true })).error, '')
   t.deepEqual(startedIn(swarm), { seed: 0, setup: ['swarm-node2'], pool: 2 })
+  t.deepEqual(swarm.services[1].Spec.TaskTemplate.Placement.Constraints, [])
 })
 
 test('nothing stops if a slot would get the data of a completed one, or a task completes after the plan', async t => {
   const { migrate, swarm } = await startBoth(t)
-  swarm.addService('shards', { on: ['node1', 'node2'], restart: 'none', container: volume('part') })
+  swarm.addService('shards', { on: ['node1', 'node2'], restart: 'none', container: volume('part-{{.Task.Slot}}') })
   swarm.addService('import', { on: ['node1'], restart: 'none' })
   swarm.complete('shards')
   t.regex((await migrate()).output, /Problems:\n.*shards: some of its slots have completed/)
@@ -349,7 +359,7 @@ test('a secret is read only from its own mount', async t => {
   const { client, migrate, swarm } = await startBoth(t)
   swarm.addService('db', { on: ['node1'], container: swarm.addSecret('key', 'one') })
   writeFileSync(`${swarm.directory}/proc/1/mountinfo`, '0 1 0:1 /id-key /run/secrets/key ro\n')
-  t.regex((await migrate()).error, /cannot read secret "key" from container 1: another file hides it/)
+  t.regex((await migrate({ dryRun: true })).output, /cannot read secret "key" from container 1: another file hides it/)
   t.deepEqual(await client.secrets(), [])
 })
 

@@ -196,8 +196,10 @@ async function waitForNodes(job: Job, slots: readonly number[]): Promise<void> {
   const node = swarm.nodes.find(({ ID }) => ID === wanted)?.Description.Hostname
   await waitFor(async () => {
     const tasks = await tasksNow(job)
-    const isSettled = (slot: number): boolean => tasks.some(task => task.Slot === slot
-      && (isWanted(task) || task.Status.State !== 'shutdown') && Boolean(task.NodeID || (isIdle && task.Status.Err)))
+    const isSettled = (slot: number): boolean => tasks.some(task =>
+      task.Slot === slot
+      && (isWanted(task) || task.Status.State !== 'shutdown') && Boolean(task.NodeID || (isIdle && task.Status.Err))
+    )
     const slot = slots.find(one => !isSettled(one))
     const cause = tasks.find(task => task.Slot === slot && isWanted(task))?.Status.Err ?? 'no reason'
     return slot === undefined ? undefined

@@ -6,17 +6,19 @@ import type { AddressInfo } from 'node:net'
 import { dirname } from 'node:path'
 import { Readable } from 'node:stream'
 import type { ExecutionContext } from 'ava'
-import { NotFoundError } from '../../../base/errors.ts'
-import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
+import { NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import type { Client } from '../../client.ts'
 import { addWorker, startTestDaemon, type TestDaemon } from '../../server/daemon.test-kit.ts'
-import { type Engine, type EngineContainer, type EngineVolume, hasEnded, namedVolumesOf, type SwarmContent,
-  type SwarmNetwork, type SwarmNode, type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
+import { type Engine, type EngineContainer, type EngineVolume, isRunning, type SwarmContent, type SwarmNetwork,
+  type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
 import type { Nodes } from './jobs.ts'
 import { OPERATIONS } from './node/agent.ts'
 import { SERVICE_ID_LABEL } from './node/host.ts'
 import { makeRelay } from './node/secrets.ts'
 import { runMigration, type RunOptions } from './run.ts'
+import { FakeScheduler } from './scheduler.test-kit.ts'
+
+const IMAGE_ID = 'sha256:1'
 
 type ServiceOptions = Readonly<{
   /** The node of each slot; none: a global service. */
@@ -30,10 +32,14 @@ type ServiceOptions = Readonly<{
 
 export const volume = (Source: string) => ({ Mounts: [{ Type: 'volume', Source, Target: '/data' }] })
 
-export class FakeSwarm {
-  readonly nodes: SwarmNode[]
-  readonly services: SwarmService[] = []
-  tasks: SwarmTask[] = []
+export const withImage = (spec: SwarmSpec, Image: string): SwarmSpec => ({ ...spec,
+  TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, Image } } })
+
+const volumesOf = ({ Slot, Spec }: SwarmTask): string[] =>
+  (Spec.ContainerSpec?.Mounts ?? [])
+    .flatMap(({ Source, Type }) => (Type === 'volume' ? Source!.replace('{{.Task.Slot}}', String(Slot)) : []))
+
+export class FakeSwarm extends FakeScheduler {
   readonly networks: SwarmNetwork[] = []
   readonly secrets: SwarmContent[] = []
   readonly configs: SwarmContent[] = []
@@ -41,19 +47,16 @@ export class FakeSwarm {
   readonly volumes = new Map<string, EngineVolume[]>()
   /** Containers that belong to no task. */
   readonly strays = new Map<string, EngineContainer[]>()
-  /** Called before a task starts. */
-  onStart: (name: string) => Promise<void> = async () => {}
+  /** By the name of an image: its ID, if that is no longer the one that containers have. */
+  readonly imageIds = new Map<string, string>()
+  readonly cluster: { DataPathPort: number; DefaultAddrPool?: string[] } = { DataPathPort: 1 }
   readonly directory: string
   readonly #contents = new Map<string, string>()
-  #count = 0
 
-  /** The host "node1" has the ID "swarm-node1". */
-  constructor(directory: string, hosts: readonly string[]) {
+  constructor(directory: string, hosts: readonly string[], seed: number) {
+    super(hosts, seed)
     this.directory = directory
-    this.nodes = hosts.map((Hostname, n) => ({ ID: `swarm-${Hostname}`, Version: { Index: 1 },
-      Description: { Hostname }, Spec: { Role: n === 0 ? 'manager' : 'worker', Availability: 'active' },
-      Status: { State: 'ready' } })
-    )
+    mkdirSync(directory, { recursive: true })
   }
 
   addVolume(host: string, Name: string, value: string, more: Partial<EngineVolume> = {}): void {
@@ -86,48 +89,25 @@ export class FakeSwarm {
     } }
     this.services.push(service)
     for (const [n, host] of (on ?? this.nodes.map(node => node.Description.Hostname)).entries()) {
-      this.#start(service, `swarm-${host}`, on && n + 1)
+      this.start(service, `swarm-${host}`, on && n + 1)
     }
     return service
   }
 
-  running(name: string): SwarmTask[] {
-    return this.tasks.filter(task => task.ServiceID === `id-${name}` && !hasEnded(task))
+  removeService(service: SwarmService): void {
+    this.services.splice(this.services.indexOf(service), 1)
+    this.tasks = this.tasks.filter(({ ServiceID }) => ServiceID !== service.ID)
   }
 
-  /** Its task at this position exits with 0, and is not restarted. */
-  complete(name: string, at = 0): void {
-    const task = this.running(name)[at]!
-    Object.assign(task, { DesiredState: 'shutdown', Status: { ...task.Status, State: 'complete' } })
-  }
-
-  /** As Swarm's scheduler, it knows nothing of volumes, and here prefers the first of the emptiest nodes. */
-  async update(service: SwarmService, spec: SwarmSpec): Promise<void> {
-    Object.assign(service, { PreviousSpec: service.Spec, Spec: spec, Version: { Index: service.Version.Index + 1 } })
-    const eligible = this.nodes.filter(({ Description, ID, Spec }) =>
-      meetsAll(spec.TaskTemplate.Placement?.Constraints ?? [],
-        { id: ID, name: Description.Hostname, labels: Spec.Labels ?? {} } as never)
-    ).map(({ ID }) => ID)
-    const replicas = spec.Mode.Replicated?.Replicas
-    const own = (): SwarmTask[] => this.running(spec.Name).filter(({ DesiredState }) => DesiredState === 'running')
-    this.tasks = this.tasks.filter(task =>
-      task.ServiceID !== service.ID || !hasEnded(task) || !(task.Slot! > replicas!)
-    )
-    for (const task of own())
-      if (task.Slot! > replicas! || !eligible.includes(task.NodeID!)) task.DesiredState = 'remove'
-    const load = (id: string): number => own().filter(({ NodeID }) => NodeID === id).length
-    while (own().length < (replicas ?? eligible.length)) {
-      await this.onStart(spec.Name)
-      const active = eligible.filter(id => this.nodes.find(({ ID }) => ID === id)!.Spec.Availability === 'active')
-      this.#start(service, active.toSorted((a, b) => load(a) - load(b))[0]!, replicas && own().length + 1)
+  /** The options of a mount apply only to a new volume. */
+  protected provide(task: SwarmTask, isScheduled: boolean): void {
+    const { ID: pid, NodeID, Spec } = task
+    for (const Name of isScheduled ? volumesOf(task) : []) {
+      if (this.volumes.get(NodeID!)?.some(one => one.Name === Name)) continue
+      const [, options = 'null'] = /"Options":(\{.*?\})/.exec(JSON.stringify(Spec)) ?? []
+      this.addVolume(NodeID!.replace('swarm-', ''), Name, `${Name} of task ${pid}`, { Options: JSON.parse(options) })
     }
-  }
-
-  #start({ ID, Spec }: SwarmService, NodeID: string, Slot: number | undefined): void {
-    const pid = String(++this.#count)
-    this.tasks.push({ ServiceID: ID, NodeID, Slot, CreatedAt: pid.padStart(9), DesiredState: 'running',
-      Spec: Spec.TaskTemplate, Status: { State: 'running', ContainerStatus: { ContainerID: pid } } })
-    for (const { SecretID, SecretName } of Spec.TaskTemplate.ContainerSpec?.Secrets ?? []) {
+    for (const { SecretID, SecretName } of Spec.ContainerSpec?.Secrets ?? []) {
       const path = `${this.directory}/proc/${pid}/root/run/secrets/${SecretName}`
       mkdirSync(dirname(path), { recursive: true })
       writeFileSync(path, this.#contents.get(SecretID!)!)
@@ -141,6 +121,7 @@ export class FakeSwarm {
 
   engineOf(host: string): Engine {
     return {
+      socketPath: `${this.directory}/docker.sock`,
       json: async <T>(path: string, body?: object) =>
         structuredClone(await this.#respond(`swarm-${host}`, path, body)) as T,
       stream: async path => Readable.from([Buffer.from(`docker.io/${/^\/images\/(.*)\/get$/.exec(path)![1]}`)]),
@@ -152,18 +133,25 @@ export class FakeSwarm {
     const [, kind, id, action] = pathname.split('/')
     const service = this.services.find(({ ID }) => ID === id)
     if (kind === 'info')
-      return { LoggingDriver: 'journald',
-        Swarm: { NodeID: node, ControlAvailable: true, Cluster: { DataPathPort: 1 } } }
-    if (kind === 'images') return { Id: 'sha256:1', Size: 1000 }
+      return { LoggingDriver: 'journald', Swarm: { NodeID: node, ControlAvailable: true, Cluster: this.cluster } }
+    if (kind === 'images') {
+      const name = pathname.slice('/images/'.length, -'/json'.length)
+      if (this.imageHolders.get(name)?.includes(node) === false) throw new NotFoundError(target)
+      return { Id: this.imageIds.get(name) ?? IMAGE_ID, Size: 1000 }
+    }
     if (kind === 'containers') return id === 'json' ? this.#containersOf(node) : { State: { Pid: Number(id) } }
     if (kind === 'volumes')
       return id ? this.volumes.get(node)!.find(({ Name }) => Name === id) : { Volumes: this.volumes.get(node) }
     if (kind === 'tasks') return this.#listTasks(JSON.parse(searchParams.get('filters') ?? '{}').service)
     if (id === undefined) return this[kind as 'nodes' | 'services' | 'networks' | 'secrets' | 'configs']
-    if (kind === 'nodes') return Object.assign(this.nodes.find(({ ID }) => ID === id)!, body && { Spec: body })
+    if (kind === 'nodes') {
+      const found = this.nodes.find(({ ID }) => ID === id)!
+      return body === undefined ? found : this.setAvailability(found, (body as typeof found.Spec).Availability)
+    }
     if (service === undefined) throw new NotFoundError(target)
     if (action === undefined) return service
-    if (Number(searchParams.get('version')) !== service.Version.Index) throw new Error('update out of sequence')
+    if (Number(searchParams.get('version')) !== service.Version.Index)
+      throw new TapmeshError('TM_DOCKER', 'update out of sequence')
     return this.update(service, structuredClone(body) as SwarmSpec)
   }
 
@@ -176,14 +164,13 @@ export class FakeSwarm {
   }
 
   #containersOf(node: string): EngineContainer[] {
-    const ofTasks = this.tasks.filter(task => task.NodeID === node && !hasEnded(task)).map(({ ServiceID, Status }) => ({
-      Id: Status.ContainerStatus!.ContainerID!,
-      Names: [`/${ServiceID}`],
+    const ofTasks = this.tasks.filter(task => task.NodeID === node && isRunning(task)).map(task => ({
+      Id: task.ID,
+      Names: [`/${task.ServiceID}`],
+      ImageID: IMAGE_ID,
       State: 'running',
-      Labels: { [SERVICE_ID_LABEL]: ServiceID },
-      Mounts: namedVolumesOf(this.services.find(({ ID }) => ID === ServiceID)!.Spec).map(Name => ({ Type: 'volume',
-        Name })
-      ),
+      Labels: { [SERVICE_ID_LABEL]: task.ServiceID },
+      Mounts: volumesOf(task).map(Name => ({ Type: 'volume', Name })),
     }))
     return [...ofTasks, ...this.strays.get(node) ?? []]
   }
@@ -192,23 +179,28 @@ export class FakeSwarm {
 /** Wraps each call of the command to a daemon or an engine. */
 export type Intercept = <T>(what: string, call: () => Promise<T>) => Promise<T>
 
-/** node1 is the manager, and node2 a worker. */
-export async function startBoth(t: ExecutionContext) {
+/** node1 is the manager, and the others are workers. */
+export async function startBoth(t: ExecutionContext, hosts = ['node1', 'node2'], seed = 1) {
   const node1 = await startTestDaemon(t)
   await node1.client.initCluster({})
-  const daemons: Record<string, TestDaemon> = { node1, node2: await addWorker(t, node1) }
-  const swarm = new FakeSwarm(`${node1.folder}/swarm`, Object.keys(daemons))
+  const daemons: Record<string, TestDaemon> = { node1 }
+  for (const host of hosts.slice(1)) daemons[host] = await addWorker(t, node1, host)
+  const swarm = new FakeSwarm(`${node1.folder}/swarm`, hosts, seed)
   const migrate = async (options: Partial<RunOptions> = {}, intercept: Intercept = (_, call) => call()) => {
     const lines: string[] = []
     const report = (line: string): void => void lines.push(line)
     const clientOf = (host: string): Client => new Proxy(daemons[host]!.client, {
       get: (client, name: 'status') => (...args: []) =>
-        intercept(`${host} ${name} ${(args[0] as { name?: string } | undefined)?.name ?? args[0]}`,
-          () => client[name](...args)),
+        intercept(
+          `${host} ${(args[0] as { dryRun?: boolean } | undefined)?.dryRun ? 'check' : name} ${
+            (args[0] as { name?: string } | undefined)?.name ?? args[0]
+          }`,
+          () => client[name](...args),
+        ),
     })
     const engineOf = (host: string): Engine => {
-      const { json, stream } = swarm.engineOf(host)
-      return { stream,
+      const { json, socketPath, stream } = swarm.engineOf(host)
+      return { socketPath, stream,
         json: (path, body) => intercept(`${host} ${body ? 'updateSwarm' : 'get'} ${path}`, () => json(path, body)) }
     }
     const nodes: Nodes = {
@@ -238,7 +230,8 @@ export async function startBoth(t: ExecutionContext) {
       },
     }
     const error = await runMigration({ client: clientOf('node1'), engine: engineOf('node1'), nodes, report },
-      { names: [], ignoreFirewall: false, rollback: false, dryRun: false, confirm: async () => {}, ...options })
+      { names: [], copyVolumes: [], onAdvice: () => {}, ignoreFirewall: false, rollback: false, dryRun: false,
+        confirm: async () => {}, ...options })
       .then(() => '', ({ message }: Error) => message)
     return { output: lines.join('\n'), error }
   }

@@ -132,13 +132,13 @@ function whyItStays(name: string, { swarm }: VolumeScope): string {
     + `to copy it, specify --copy-volume ${shellWord(name)}`
 }
 
-function obstacleOf({ host, uses, volume: { fault, name } }: Source, { services }: VolumeScope): string
-  | null {
+function obstacleOf({ host, uses, volume: { fault, name } }: Source, { services }: VolumeScope): string | null {
   const stranger = host.report!.containers.find(({ isRunning, service, volumes }) =>
     isRunning && volumes.includes(name) && !uses.some(use => use.service.swarm.ID === service)
   )
   if (stranger === undefined) return fault
-  return services.some(({ swarm }) => swarm.ID === stranger.service) ? 'its name belongs to a single task; give it another'
+  return services.some(({ swarm }) => swarm.ID === stranger.service)
+    ? 'its name belongs to a single task; give it another'
     : `container ${stranger.name} uses it too; stop that container`
 }
 
@@ -146,20 +146,25 @@ function obstacleOf({ host, uses, volume: { fault, name } }: Source, { services 
  * Docker ignores the driver options of a mount if the volume exists, and tapmesh would mount other storage or refuse the
  * task. @returns the service without such options, so that each node mounts what it did
  */
-export function withRealOptions(service: PlannedService, hosts: readonly PairedHost[], { notes }: Findings): PlannedService {
+export function withRealOptions(service: PlannedService, hosts: readonly PairedHost[],
+  { notes }: Findings): PlannedService {
   const ignored = hosts.flatMap(host => usesOn(service, host).flatMap(({ from, index, isCurrent, mount }) => {
     const volume = host.report!.volumes.find(({ name }) => name === from)
     const [wanted, options] = [mount.driverOptions, volume?.options]
     const isOther = wanted !== undefined && volume !== undefined && (options === undefined || (isCurrent
-      && (wanted.type !== options.type || wanted.device !== options.device || withoutPasswords(wanted.o ?? '') !== options.o)))
+      && (wanted.type !== options.type || wanted.device !== options.device
+        || withoutPasswords(wanted.o ?? '') !== options.o)))
     return isOther ? { index, place: `${from} on ${host.node.name}` } : []
   }))
   if (ignored.length === 0) return service
   notes.push(`service ${service.spec.Name}: it loses the driver options that Docker ignores for `
-    + `${[...new Set(ignored.map(({ place }) => place))].join(', ')}, which has others; REMOVE THEM FROM ITS STACK FILE, `
+    + `${
+      [...new Set(ignored.map(({ place }) => place))].join(', ')
+    }, which has others; REMOVE THEM FROM ITS STACK FILE, `
     + 'because tapmesh applies them')
   const mounts = service.request.mounts!.map((mount, n) =>
-    ignored.some(({ index }) => index === n) ? { ...mount, driverOptions: undefined } : mount)
+    ignored.some(({ index }) => index === n) ? { ...mount, driverOptions: undefined } : mount
+  )
   return { ...service, request: { ...service.request, mounts } }
 }
 
