@@ -151,7 +151,7 @@ lab.test('the shop migrates', async t => {
 })
 
 lab.test('it goes back', async t => {
-  await runPage(t, lab, { ...page, from: 'Go back' })
+  await runPage(t, lab, { ...page, from: 'Go back', until: 'Remove Docker' })
   await checkRows(t, 'swarm', await writtenInTapmesh())
 })
 
@@ -173,7 +173,7 @@ lab.test('a migration survives SIGKILL at each step, and a full disk', async t =
   await checkRows(t, 'tapmesh', leftBehind)
   t.same((await client.services()).map(({ name }) => name).sort(), ['docs', 'shop_agent', 'shop_app', 'shop_db',
     'shop_web'])
-  t.same((await client.configs()).map(({ name }) => name), ['shop_nginx'])
+  t.same((await client.configs()).map(({ name }) => name), ['shop_nginx', 'tapmesh-migration'])
   t.notMatch(outputs.join(), PASSWORD)
   for (const node of lab.nodes) {
     const found = await lab.run(node, 'grep', '-rlsF', '-D', 'skip', '-e', PASSWORD, '-e', btoa(PASSWORD), STATE,
