@@ -131,7 +131,7 @@ export async function checkAgedSwarm(t: ExecutionContext, seed: number): Promise
   const before = new Map(
     services.map(
       service => [service, { slots: inSwarm(swarm, service), isExact: !hasIdleSlot(swarm, service),
-        ...structuredClone(service) }]
+        ...structuredClone(service) }],
     ),
   )
   const checkSlots = (service: SwarmService, slots: readonly string[]): void => {

@@ -9,7 +9,7 @@ import type { Member } from './member.ts'
 import { hasTemplate } from './outdated.ts'
 import { takesJobs } from './plan/hosts.ts'
 import { completedSlots, type MigrationRecord } from './record.ts'
-import type { Session, Swarm } from './swarm.ts'
+import { type Session, type Swarm, usesSlot } from './swarm.ts'
 
 const completedIn = (
   { completed = [], completedInTapmesh = [] }: MigrationRecord,
@@ -31,18 +31,28 @@ export function withoutCompleted({ Mode }: SwarmSpec, record: MigrationRecord): 
 }
 
 /** What a rollback starts. */
-export function forSwarm(member: Member, { tasks }: Swarm): Member {
-  const { record, spec, swarm } = member
-  if (spec.Mode.Replicated) return { ...member, record: withoutCompleted(spec, record) }
+export function forSwarm(member: Member, swarm: Swarm): Member {
+  const { record, spec } = member
+  if (spec.Mode.Replicated) {
+    const left = withoutCompleted(spec, record)
+    return { ...member, record: usesSlot(spec, swarm) ? left : withIdleLast(left) }
+  }
   // Swarm keeps the last task of each node. With this condition, it would not replace one that the migration has stopped.
   if (spec.TaskTemplate.RestartPolicy?.Condition === 'none' && withoutCompleted(spec, record).nodes.length > 0) {
     const TaskTemplate = { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate.ForceUpdate ?? 0) + 1 }
     return { ...member, spec: { ...spec, TaskTemplate }, record: withoutCompleted(spec, record) }
   }
   const kept = record.ports.length > 0 ? []
-    : completedSlots({ ...swarm, Spec: spec }, tasks.filter(task => hasTemplate(task.Spec, spec)))
+    : completedSlots({ ...member.swarm, Spec: spec }, swarm.tasks.filter(task => hasTemplate(task.Spec, spec)))
   const completed = record.completed?.filter(slot => !kept.includes(slot))
   return { ...member, record: withoutCompleted(spec, { ...record, completed }) }
+}
+
+/** A slot that had no task may have lacked only the room that a later one needs. */
+function withIdleLast(record: MigrationRecord): MigrationRecord {
+  const { idle = [], running = [] } = Object.groupBy(record.nodes,
+    (_, n) => record.idle?.includes(String(n + 1)) ? 'idle' : 'running')
+  return { ...record, nodes: [...running, ...idle], idle: idle.map((_, n) => String(running.length + n + 1)) }
 }
 
 /** Whether a slot would get the number of a completed one. */

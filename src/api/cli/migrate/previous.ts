@@ -26,6 +26,7 @@ export function previousFor(member: Member, swarm: Swarm): { spec: SwarmSpec; no
   const isAlike = hasTemplate(spec.TaskTemplate, final)
   if (!isAlike || !isDeepStrictEqual([portsOf(spec), placementOf(spec)], [portsOf(final), placementOf(final)])) {
     const obstacle = obstacleOf(spec, final, swarm)
+      ?? (replicas > 1 && record.idle?.length ? 'a slot that has no task could take the node of another' : null)
     if (obstacle !== null)
       return { spec: final, note: `its previous specification does not return, because ${obstacle}` }
     if (isAlike) {
@@ -52,9 +53,12 @@ function obstacleOf(previous: SwarmSpec, final: SwarmSpec, { configs, networks, 
     && networksOf(previous).every(({ Target }) => networks.some(({ Id }) => Id === Target))
   if (!isWhole) return 'one of its configs, secrets or networks was removed'
   const replicas = final.Mode.Replicated?.Replicas ?? 0
-  if (replicas > 0 && !startsFirst(final) && final.UpdateConfig?.FailureAction === 'rollback') {
+  const condition = final.TaskTemplate.RestartPolicy?.Condition ?? 'any'
+  // Swarm watches the tasks that an update starts, and not those that it keeps.
+  const isWatched = final.Mode.Global ? condition === 'none' : replicas > 0 && !startsFirst(final)
+  if (isWatched && final.UpdateConfig?.FailureAction === 'rollback') {
     return 'Swarm would deploy it if a task failed at its start'
   }
-  const mayComplete = (final.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any'
-  return mayComplete && replicas > (startsFirst(final) ? 0 : 1) ? 'a task that may complete would start twice' : null
+  return condition !== 'any' && replicas > (startsFirst(final) ? 0 : 1) ? 'a task that may complete would start twice'
+    : null
 }

@@ -148,10 +148,11 @@ export function originalSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpe
   )
 }
 
+export const isStopped = ({ Mode, TaskTemplate }: SwarmSpec): boolean =>
+  Mode.Replicated?.Replicas === 0 || TaskTemplate.Placement?.Constraints?.includes(NO_NODE) === true
+
 /** Whether a user may have run the service in Swarm since the migration stopped it. Its copies would be outdated. */
 export function wasRestarted({ PreviousSpec, Spec }: SwarmService): boolean {
-  const isStopped = ({ Mode, TaskTemplate }: SwarmSpec): boolean =>
-    Mode.Replicated?.Replicas === 0 || TaskTemplate.Placement?.Constraints?.includes(NO_NODE) === true
   const wasRecorded = PreviousSpec?.Labels?.[MIGRATION_LABEL] !== undefined
   return !isStopped(Spec) || (wasRecorded && !isStopped(PreviousSpec))
 }

@@ -1,6 +1,6 @@
 // Starts a service in Swarm again: each slot on its node, with the ports and the previous specification that it had.
 //
-// Swarm knows nothing of volumes, and has no way to place a slot. So the service gains its replicas a few at a time, while
+// Swarm knows nothing of volumes, and has no option to place a slot. So the service gains its replicas a few at a time, while
 // all other nodes are paused. Every step can be repeated after an interruption.
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
@@ -9,13 +9,13 @@ import { type Engine, hasEnded, hasLocalData, isWanted, type SwarmNode, type Swa
 import type { Member } from './member.ts'
 import { hasTemplate } from './outdated.ts'
 import { previousFor, startsFirst } from './previous.ts'
-import { hasAutomaticPorts, originalSpec, placed, recordOf, stoppedSpec, updateSwarmService,
+import { hasAutomaticPorts, isStopped, originalSpec, placed, recordOf, stoppedSpec, updateSwarmService,
   withRecord } from './record.ts'
 import { waitUntilStopped } from './stop.ts'
 import type { Session, Swarm } from './swarm.ts'
 import { REACTION_MS_MAX, waitFor } from './wait.ts'
 
-/** For a step after which the service can also start in another way. */
+/** For a step without which the service can still start. */
 const ATTEMPT_MS_MAX = 20_000
 /** It takes no number. */
 const SPARE_PORT = { Protocol: 'tcp', TargetPort: 1, PublishMode: 'host' } as const
@@ -57,19 +57,18 @@ type Job = Readonly<{ session: Session; member: Member; swarm: Swarm; gate: Gate
  * @param member without the slots that must not run
  */
 export async function restore(session: Session, member: Member, swarm: Swarm, gate: Gate): Promise<void> {
-  const { engine, report } = session
-  const { record, spec, swarm: { ID } } = member
+  const { record, spec } = member
   const job = { session, member, swarm, gate, final: originalSpec(spec, record) }
-  if (recordOf((await engine.json<SwarmService>(`/services/${ID}`)).Spec) === null) {
-    if (await hasFinalSpec(job)) return release(job)
-    await reset(job)
-  }
   const { spec: previous } = previousFor(member, swarm)
+  if (recordOf((await serviceNow(job)).Spec) === null) {
+    if (!await hasFinalSpec(job)) await reset(job)
+    else if (!hasTemplate(previous.TaskTemplate, job.final)) return release(job)
+  }
   try {
     await start(job, previous)
   } catch (error) {
     if (!(error instanceof SwapError)) throw error
-    report(`Warning: ${spec.Name} does not get its previous specification back: ${error.message}`)
+    session.report(`Warning: ${spec.Name} does not get its previous specification back: ${error.message}`)
     await reset(job)
     await start(job, job.final)
   }
@@ -79,6 +78,9 @@ class SwapError extends Error {}
 
 const update = ({ member, session }: Job, spec: SwarmSpec): Promise<void> =>
   updateSwarmService(session.engine, member.swarm.ID, () => spec)
+
+const serviceNow = ({ member, session }: Job): Promise<SwarmService> =>
+  session.engine.json(`/services/${member.swarm.ID}`)
 
 const tasksNow = async ({ member, session }: Job): Promise<SwarmTask[]> =>
   (await tasksOf(session.engine, [member.swarm.ID])).filter(({ DesiredState }) => DesiredState !== 'remove')
@@ -90,8 +92,8 @@ async function reset(job: Job): Promise<void> {
 }
 
 async function hasFinalSpec(job: Job): Promise<boolean> {
-  const { final, member, session } = job
-  const { Spec } = await session.engine.json<SwarmService>(`/services/${member.swarm.ID}`)
+  const { final } = job
+  const { Spec } = await serviceNow(job)
   return isDeepStrictEqual(Spec.Mode, final.Mode) && hasTemplate(Spec.TaskTemplate, final)
     && (await tasksNow(job)).every(task => !isWanted(task) || hasTemplate(task.Spec, final))
 }
@@ -143,9 +145,9 @@ async function release(job: Job): Promise<void> {
 
 /** Swarm would take the earlier task of a slot for one that has finished. Each update at 0 replicas removes some. */
 async function clearHistory(job: Job): Promise<void> {
-  const { member: { spec, swarm: { ID } }, session: { engine } } = job
+  const { spec } = job.member
   await waitFor(async () => {
-    const { Spec } = await engine.json<SwarmService>(`/services/${ID}`)
+    const { Spec } = await serviceNow(job)
     if (Spec.Mode.Replicated?.Replicas !== 0 || (await tasksNow(job)).length === 0) return undefined
     await update(job, Spec)
     return `Swarm has not removed the earlier tasks of ${spec.Name}`
@@ -157,13 +159,13 @@ async function clearHistory(job: Job): Promise<void> {
  * changes too; otherwise it would replace the tasks at each update.
  */
 async function reservePorts(job: Job): Promise<void> {
-  const { member: { record, spec, swarm: { ID } }, session: { engine } } = job
-  if (!hasAutomaticPorts(record) || (await tasksNow(job)).some(isWanted)) return
+  const { record, spec } = job.member
+  if (!hasAutomaticPorts(record) || !isStopped((await serviceNow(job)).Spec)) return
   const stopped = stoppedSpec(spec, record)
   for (const Ports of [[...record.ports, SPARE_PORT], record.wantedPorts!]) {
     await update(job, { ...stopped, EndpointSpec: { ...spec.EndpointSpec, Ports } })
     await waitFor(async () =>
-      (await engine.json<SwarmService>(`/services/${ID}`)).Endpoint?.Ports?.length === Ports.length
+      (await serviceNow(job)).Endpoint?.Ports?.length === Ports.length
         ? undefined : `Swarm has not allocated the ports of ${spec.Name}`
     )
   }
@@ -171,8 +173,8 @@ async function reservePorts(job: Job): Promise<void> {
 
 /** Slots that follow each other on one node are added together. */
 async function placeSlots(job: Job, nodes: readonly (string | null)[]): Promise<void> {
-  const { final, gate, member: { record, swarm: { ID } }, session: { engine } } = job
-  const present = (await engine.json<SwarmService>(`/services/${ID}`)).Spec.Mode.Replicated?.Replicas ?? 0
+  const { final, gate, member: { record } } = job
+  const present = (await serviceNow(job)).Spec.Mode.Replicated?.Replicas ?? 0
   // The last step of an interrupted run may still need its node.
   for (let replicas = Math.max(present, 1), first = 1; replicas <= nodes.length; first = ++replicas) {
     const node = nodes[replicas - 1]

@@ -6,10 +6,10 @@ import { hasLocalData, isRunning, tasksOf } from './engine.ts'
 import { advance, inPhase, type Member } from './member.ts'
 import { mayRunInTapmesh, type Rollback, withCompleted } from './plan/rollback.ts'
 import { ingressPortsOf } from './plan/services.ts'
-import { completedSlots, originalSpec, stoppedSpec, updateSwarmService } from './record.ts'
+import { completedSlots, currentTasks, isStopped, originalSpec, stoppedSpec, updateSwarmService } from './record.ts'
 import { Gate, restore } from './restore.ts'
 import { waitUntilStopped } from './stop.ts'
-import type { Session } from './swarm.ts'
+import type { Session, Swarm } from './swarm.ts'
 import { REACTION_MS_MAX, START_MS_MAX, waitFor } from './wait.ts'
 
 /** No service starts in Swarm before every node has confirmed that it runs no task of any of them. */
@@ -29,7 +29,9 @@ export async function rollBack(session: Session, plan: Rollback): Promise<void> 
   await journal.write(members.filter(member => !changed.includes(member)).map(({ spec }) => [spec.Name, null]), active)
 
   const gate = new Gate(engine, active)
-  const isBegun = ({ record }: Member): number => Number(record.phase === 'restoring')
+  // The service at which a run was interrupted may have a task that must not get a node.
+  const isBegun = ({ record, swarm: { Spec } }: Member): number =>
+    record.phase === 'restoring' ? 1 + Number(!isStopped(Spec)) : 0
   const left = changed.toSorted((a, b) =>
     isBegun(b) - isBegun(a) || Number(hasLocalData(b.spec)) - Number(hasLocalData(a.spec))
   )
@@ -42,6 +44,7 @@ export async function rollBack(session: Session, plan: Rollback): Promise<void> 
   await gate.open()
   await journal.write([], [])
   for (const member of left) await waitUntilRunning(session, member, active)
+  for (const member of left.filter(({ spec }) => spec.Mode.Replicated)) await reportMovedSlots(session, member, swarm)
   report(`Running in Swarm: ${members.map(({ spec }) => spec.Name).join(', ')}`)
 }
 
@@ -82,4 +85,20 @@ async function waitUntilRunning({ engine }: Session, { record, spec, swarm: serv
     return count >= wanted ? undefined
       : `service ${spec.Name} (see \`docker service ps ${spec.Name}\`) runs only ${count} of ${wanted} tasks`
   }, START_MS_MAX)
+}
+
+/** Swarm starts a task that has failed on any node. */
+async function reportMovedSlots({ engine, report }: Session, { record, spec, swarm: service }: Member,
+  { nodes }: Swarm): Promise<void> {
+  const nameOf = (id: unknown): string | undefined => nodes.find(({ ID }) => ID === id)?.Description.Hostname
+  for (const task of currentTasks({ ...service, Spec: originalSpec(spec, record) },
+    await tasksOf(engine, [service.ID]))) {
+    const before = nameOf(record.nodes[task.Slot! - 1])
+    if (!isRunning(task) || before === undefined || before === nameOf(task.NodeID)) continue
+    report(
+      `Warning: Swarm runs ${spec.Name}.${task.Slot} on ${nameOf(task.NodeID)}, and ${
+        hasLocalData(spec) ? 'ITS DATA IS' : 'it ran'
+      } on ${before}`,
+    )
+  }
 }

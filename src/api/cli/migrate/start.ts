@@ -13,6 +13,7 @@ import { START_MS_MAX, waitFor } from './wait.ts'
 const FAILING_MS_MAX = 120_000
 /** For how long a service with few attempts waits for those with data, which may in turn need it. */
 const HEAD_START_MS = 60_000
+const LASTING_MS = 5000
 
 /** The newest task of each slot. */
 const lastTasks = (tasks: readonly ServiceTaskView[]): ServiceTaskView[] =>
@@ -70,14 +71,22 @@ export async function waitUntilRunning({ client, report }: Session, member: Memb
   const { record, spec: { Name: name } } = member
   const hint = `see \`tapmesh service ps --no-trunc ${name}\` and \`tapmesh service logs ${name}\``
   let failingSinceMs: number | undefined
+  const seenMs = new Map<string, number>()
+  /** A service that gives up after some failures counts once its task has lasted, so that this run reports them. */
+  const hasLasted = ({ spec }: ServiceView, { id, state }: ServiceTaskView): boolean => {
+    if (spec.task.restart.maxAttempts === null || state === 'complete') return true
+    if (!seenMs.has(id)) seenMs.set(id, performance.now())
+    return performance.now() - seenMs.get(id)! >= LASTING_MS
+  }
   await waitFor(async () => {
     const [service, tasks] = [await client.service(name), await client.serviceTasks(name)]
     const { failedTask, failure, overall, waiting } = progressOf(service, tasks, new Set(), service.generation)
-    const count = lastTasks(tasks).filter(task => isUp(service, task)).length
+    const count = lastTasks(tasks).filter(task => isUp(service, task) && hasLasted(service, task)).length
     // A node that has left, or a user who has scaled the service, lowers the number.
     if (count >= Math.min(record.running, service.wanted - tasks.filter(isFromSwarm).length)) return undefined
-    if (failure !== null && failingSinceMs === undefined) report(`Waiting for ${name}, which fails: ${failure}`)
-    if (failure !== null) failingSinceMs ??= performance.now()
+    const isFailing = failure !== null && lastTasks(tasks).some(({ state }) => state === 'pending')
+    if (isFailing && failingSinceMs === undefined) report(`Waiting for ${name}, which fails: ${failure}`)
+    if (isFailing) failingSinceMs ??= performance.now()
     const isOver = hasExhaustedSlots(member, tasks) || failedTask?.state === 'rejected'
       || performance.now() - (failingSinceMs ?? Infinity) > FAILING_MS_MAX
     if (failure !== null && isOver)

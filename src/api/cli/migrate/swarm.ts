@@ -4,7 +4,7 @@ import { compareText } from '../../../base/text.ts'
 import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import type { Client } from '../../client.ts'
 import { type Engine, namedVolumesOf, networksOf, type SwarmContent, type SwarmNetwork, type SwarmNode,
-  type SwarmService, type SwarmTask } from './engine.ts'
+  type SwarmService, type SwarmSpec, type SwarmTask } from './engine.ts'
 import type { Nodes } from './jobs.ts'
 import type { Journal } from './journal.ts'
 
@@ -66,6 +66,15 @@ export async function readSwarm({ client, engine }: Pick<Session, 'client' | 'en
 
 export function networkNamed({ networks }: Swarm, target: string): string {
   return networks.find(({ Id }) => Id === target)?.Name ?? target
+}
+
+export function usesSlot(spec: SwarmSpec, { configs }: Swarm): boolean {
+  const templates = configs.filter(({ Spec }) =>
+    Spec.Templating?.Name && spec.TaskTemplate.ContainerSpec?.Configs?.some(one => one.ConfigName === Spec.Name)
+  )
+  return [JSON.stringify(spec), ...templates.map(({ Spec }) => atob(Spec.Data ?? ''))].some(text =>
+    text.includes('.Task.Slot')
+  )
 }
 
 export const isSelected = (names: readonly string[], { Spec }: SwarmService): boolean =>

@@ -11,8 +11,8 @@ import { transferSecrets } from '../secrets.ts'
 import type { Session } from '../swarm.ts'
 import { type Findings, refusalOf } from './findings.ts'
 import { type PairedHost, takesJobs } from './hosts.ts'
-import type { Plan } from './plan.ts'
 import { creationOf, ingressPortsOf, type PlannedService, runningSlotsOf } from './services.ts'
+import type { Plan } from './shape.ts'
 import { mountsOn, slotsOn } from './slot-mounts.ts'
 
 /** An image is stored as an archive first, and then as layers. */

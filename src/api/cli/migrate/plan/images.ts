@@ -9,7 +9,7 @@ import { mayRunOn, type PlannedService } from './services.ts'
 
 export type NodeImages = ImagesRequest & Readonly<{ bytes: number }>
 
-/** Docker uses plain HTTP for these without being told to. */
+/** Docker uses plain HTTP for these by default. */
 const LOOPBACK_REGISTRY = /^(?:localhost:\d+|127(?:\.\d+){3}(?::\d+)?)(?=\/)/
 
 export function planImages(services: readonly PlannedService[], hosts: readonly PairedHost[],

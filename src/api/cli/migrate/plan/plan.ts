@@ -1,38 +1,21 @@
 // Compares the Swarm with the cluster, and plans what is left to do. After an interruption, that is the remainder.
 import { makeObjectId } from '../../../../base/ids.ts'
 import { FEATURE_LEVEL, FEATURES } from '../../../../cluster/features/level.ts'
-import type { ContentCreate, NetworkCreate, NodeView, ServiceView } from '../../../client.ts'
+import type { ServiceView } from '../../../client.ts'
 import { hasEnded, isJob, type SwarmService } from '../engine.ts'
 import { freshMember, type Member, recordedMember } from '../member.ts'
-import type { HeldSecret } from '../node/secrets.ts'
 import type { VolumeCopy } from '../node/volumes.ts'
 import { hasExhaustedSlots } from '../start.ts'
 import { groupsOf, isSelected, readSwarm, type Session, type Swarm } from '../swarm.ts'
 import { checkAnonymousVolumes, checkBeforeStop, checkSpace } from './checks.ts'
 import { type Findings, makeFindings } from './findings.ts'
-import { firewallFindings, type PairedHost, pairHosts, takesJobs } from './hosts.ts'
-import { type NodeImages, planImages } from './images.ts'
+import { firewallFindings, pairHosts, takesJobs } from './hosts.ts'
+import { planImages } from './images.ts'
 import { planNetworks, planPool } from './networks.ts'
 import { planConfigs, planSecrets } from './objects.ts'
 import { pinnedImage, type PlannedService, planService, portsOf } from './services.ts'
+import type { Group, Plan } from './shape.ts'
 import { type PlannedCopy, planVolumes, withRealOptions } from './volumes.ts'
-
-export type Group = Readonly<{ services: readonly PlannedService[]; copies: readonly VolumeCopy[] }>
-
-export type Plan = Findings & Readonly<{
-  swarm: Swarm
-  hosts: readonly PairedHost[]
-  pool: Awaited<ReturnType<typeof planPool>>
-  networks: readonly NetworkCreate[]
-  configs: readonly ContentCreate[]
-  secrets: ReadonlyMap<NodeView, HeldSecret[]>
-  images: ReadonlyMap<NodeView, NodeImages>
-  /** Of volumes that no task uses. */
-  earlyCopies: readonly VolumeCopy[]
-  groups: readonly Group[]
-  /** Services that have moved, and have since used up their restart attempts. */
-  retried: readonly Member[]
-}>
 
 export type PlanOptions = Readonly<{
   names: readonly string[]

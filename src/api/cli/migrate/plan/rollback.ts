@@ -4,10 +4,10 @@ import { completedNotes, completedSince, forSwarm, isRenumbered } from '../compl
 import { hasLocalData, namedVolumesOf } from '../engine.ts'
 import { type Member, recordedMember } from '../member.ts'
 import { previousFor } from '../previous.ts'
-import { groupsOf, readSwarm, type Session, type Swarm } from '../swarm.ts'
+import { groupsOf, readSwarm, type Session, type Swarm, usesSlot } from '../swarm.ts'
 import { type Findings, makeFindings } from './findings.ts'
 import { takesJobs } from './hosts.ts'
-import { runningNodesOf, usesSlot } from './services.ts'
+import { runningNodesOf } from './services.ts'
 import { mayMatch } from './volumes.ts'
 
 export type Rollback = Findings & Readonly<{
@@ -40,7 +40,12 @@ export async function planRollback(session: Session, names: readonly string[]): 
   const { notes, steps } = findings
   const swarm = await readSwarm(session)
   const services = await client.services()
-  const recorded = groupsOf(swarm, names).flat()
+  // No node may become active before the services of an interrupted rollback have their own specification again.
+  const begun = names.length === 0 ? []
+    : swarm.services.map(({ Spec }) => Spec.Name).filter(name =>
+      journal.entries.get(name)?.record.phase === 'restoring'
+    )
+  const recorded = groupsOf(swarm, [...names, ...begun]).flat()
     .flatMap(service => recordedMember(service, swarm, journal, services.map(({ name }) => name)) ?? [])
   if (recorded.length + journal.paused.length === 0) return null
   const members: Member[] = []

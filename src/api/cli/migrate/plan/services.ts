@@ -14,7 +14,7 @@ import type { Member } from '../member.ts'
 import type { Port } from '../node/host.ts'
 import { outdatedTasks } from '../outdated.ts'
 import { currentTasks, type MigrationRecord } from '../record.ts'
-import { networkNamed, type Swarm } from '../swarm.ts'
+import { networkNamed, type Swarm, usesSlot } from '../swarm.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
 
@@ -151,15 +151,6 @@ function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Memb
     refuse(`it uses {{.Task.Slot}} and has the slots ${slots.join(', ')}, but would get 1 to ${slots.length}; scale it `
       + `to ${slots.at(-1)} in Swarm first`)
   }
-}
-
-export function usesSlot(spec: SwarmSpec, { configs }: Swarm): boolean {
-  const templates = configs.filter(({ Spec }) =>
-    Spec.Templating?.Name && spec.TaskTemplate.ContainerSpec?.Configs?.some(one => one.ConfigName === Spec.Name)
-  )
-  return [JSON.stringify(spec), ...templates.map(({ Spec }) => atob(Spec.Data ?? ''))].some(text =>
-    text.includes('.Task.Slot')
-  )
 }
 
 /** With names and tapmesh's IDs in the place of Swarm's. */
