@@ -84,7 +84,7 @@ async function migrateAndReturn(t: Test, history: History): Promise<void> {
   const migration = await aged.tapmesh('node1', 'migrate', '--force', ...options)
   if (!t.equal(migration.code, 0, 'the migration succeeds after a clean dry run')) return
   const moved = await settledTapmesh(lab, evidence, before)
-  await checkTapmesh(t, aged, before, moved)
+  await checkTapmesh(t, aged, before, moved, plan)
   await checkNodes(t, aged, before, plan, history)
   await completeInTapmesh(history.completedLater, moved)
   const last = await settledTapmesh(lab, evidence, before)

@@ -13,6 +13,9 @@ const SIZE = /\d (?:B|[KMG]iB)\b/
 const movingOf = (states: States): SwarmState[] => [...states.values()].filter(({ Spec }) => !isJob(Spec))
 const usesSlot = ({ TaskTemplate }: Spec): boolean => JSON.stringify(TaskTemplate).includes(SLOT)
 
+const hasNote = (plan: string, service: string, text: string): boolean =>
+  plan.split('\n').some(line => line.includes(`service ${service}:`) && line.includes(text))
+
 /** Slots are compared by rank, unless a task knows its slot's number. */
 function slotTexts(spec: Spec, slots: readonly Slot[]): string[] {
   return slots.map(({ key, start, state }) => {
@@ -36,11 +39,15 @@ export function checkStarts(t: Test, where: string, events: readonly TaskEvent[]
 }
 
 export async function checkTapmesh(t: Test, { lab }: AgedSwarm, before: States,
-  found: ReadonlyMap<string, Slot[]>): Promise<void> {
+  found: ReadonlyMap<string, Slot[]>, plan: string): Promise<void> {
   const moving = movingOf(before)
   t.strictSame([...found.keys()].sort(), moving.map(({ Spec }) => Spec.Name).sort(), 'all services but jobs have moved')
   for (const { Endpoint, Spec, slots } of moving) {
-    checkSlots(t, 'in tapmesh', Spec, found.get(Spec.Name) ?? [], slots)
+    const now = found.get(Spec.Name) ?? []
+    // Replicas share a host-mode port in tapmesh, so a slot that had no node may get one.
+    const mayStart = hasNote(plan, Spec.Name, 'pending')
+    const wanted = slots.map((slot, n) => (mayStart && slot.state === 'idle' && now[n]?.start ? now[n] : slot))
+    checkSlots(t, 'in tapmesh', Spec, now, wanted)
     const { ports, replicas, task } = (await lab.client('node1').service(Spec.Name)).spec
     t.strictSame(
       { replicas, constraints: task.constraints.map(text => text.replaceAll(' ', '')),
@@ -95,23 +102,28 @@ export function checkSwarm(t: Test, before: States, last: ReadonlyMap<string, Sl
     const slots = original.map((slot, n): Slot => (isLater(n) ? { key: slot.key, state: 'complete' } : slot))
     const wanted = structuredClone(Spec)
     // Swarm cannot create a completed slot, and keeps one only in a service that needs no change to stop.
+    const hasPorts = Boolean(Spec.EndpointSpec?.Ports?.length)
+    const isExcluded = ({ state }: Slot, n: number): boolean => isLater(n) || (hasPorts && state === 'complete')
     let kept = slots
     if (Spec.Mode.Replicated) {
       const left = slots.filter(({ state }) => state !== 'complete')
-      if (original.some(({ state }) => state !== 'complete') || Spec.EndpointSpec?.Ports?.length) kept = left
+      if (original.some(({ state }) => state !== 'complete') || hasPorts) kept = left
       wanted.Mode.Replicated!.Replicas = kept.length
-    } else if (slots.some((_, n) => isLater(n))) {
-      kept = slots.filter((_, n) => !isLater(n))
+      if (!usesSlot(Spec)) kept = kept.toSorted((a, b) => Number(a.state === 'idle') - Number(b.state === 'idle'))
+    } else if (slots.some(isExcluded)) {
+      kept = slots.filter((slot, n) => !isExcluded(slot, n))
       const added = now.Spec.TaskTemplate.Placement?.Constraints?.filter(text => text.startsWith('node.id!=')) ?? []
       wanted.TaskTemplate.Placement = { ...Spec.TaskTemplate.Placement, Constraints: added }
     }
     checkSlots(t, 'after the rollback', Spec, now.slots, kept)
     t.strictSame(now.Spec, wanted, `${name} has its specification again`)
-    if (plan.split('\n').some(line => line.includes(`service ${name}:`) && line.includes('previous'))) continue
-    if (PreviousSpec === undefined)
+    if (PreviousSpec === undefined || hasNote(plan, name, 'previous specification does not return')) {
       t.strictSame(now.PreviousSpec ?? now.Spec, now.Spec, `${name} has nothing to roll back`)
-    else
-      t.strictSame(now.PreviousSpec?.TaskTemplate, PreviousSpec.TaskTemplate, `${name} has its previous version again`)
+      continue
+    }
+    const template = { ...PreviousSpec.TaskTemplate }
+    if (hasNote(plan, name, 'a forced update')) template.ForceUpdate++
+    t.strictSame(now.PreviousSpec?.TaskTemplate, template, `${name} has its previous version again`)
   }
 }
 

@@ -168,8 +168,9 @@ function drawChanges({ oneIn, oneOf }: Dice, service: Service): (string[] | null
     else if (kind === 'scale') changes.push(scale(oneOf(...replicasOf(service))))
     else if (kind === 'zero') changes.push(scale(0))
     else if (kind === 'shrink') {
-      // Swarm removes tasks from the fullest node, which leaves gaps between the slots.
+      // An update shuffles the slots, and Swarm removes one from the fullest node, which often leaves a gap.
       changes.push(scale(replicasOf(service).at(-1)!))
+      if (changes.length < ROUNDS - 1) changes.push(update('--force'))
       if (!isLast) changes.push(scale(replicas - 1))
     } else {
       // A node that has the volume keeps its old options.

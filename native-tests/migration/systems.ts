@@ -11,6 +11,7 @@ type Template = {
   ContainerSpec: { Env: string[]; Mounts: { Type: string; Source: string }[] }
   Placement?: { Constraints?: string[] }
   RestartPolicy: { Condition: string }
+  ForceUpdate: number
 }
 export type Port = { PublishedPort?: number; PublishMode: string }
 export type Spec = {
@@ -136,8 +137,9 @@ function swarmSlots({ Spec, UpdateStatus }: SwarmService, tasks: readonly SwarmT
 
   return groups.map(([key, task]): Slot => {
     if (task === undefined) throw new Unsettled(`${Name}.${key} has no task`)
-    const { ID, Spec: { ContainerSpec }, Status: { ContainerStatus, State } } = task
-    const isOutdated = !isDeepStrictEqual(ContainerSpec, TaskTemplate.ContainerSpec)
+    const { ID, Spec: { ContainerSpec, ForceUpdate }, Status: { ContainerStatus, State } } = task
+    const isOutdated = !isDeepStrictEqual([ContainerSpec, ForceUpdate], [TaskTemplate.ContainerSpec,
+      TaskTemplate.ForceUpdate])
     if (isOutdated && !update.endsWith('paused')) throw new Unsettled(`the update of ${Name}.${key} has not started`)
     if (isBroken(ContainerSpec.Env) || (State === 'pending' && hasFilledNodes)) return { key, state: 'idle' }
     if (State === 'complete' && TaskTemplate.RestartPolicy.Condition !== 'any') return { key, state: 'complete' }
