@@ -153,6 +153,10 @@ lab.test('the shop migrates', async t => {
 lab.test('it goes back', async t => {
   await runPage(t, lab, { ...page, from: 'Go back', until: 'Remove Docker' })
   await checkRows(t, 'swarm', await writtenInTapmesh())
+  const ports = await swarm.docker('node1', 'service', 'inspect', '--format',
+    '{{range .Endpoint.Ports}}{{.PublishedPort}}{{end}} {{range .Endpoint.Spec.Ports}}{{.PublishedPort}}{{end}}',
+    'docs')
+  t.equal(ports, '30000 0', 'the chosen port keeps its number, and is automatic again')
 })
 
 lab.test('a migration survives SIGKILL at each step, and a full disk', async t => {

@@ -77,7 +77,8 @@ export function completedNotes(spec: SwarmSpec, record: MigrationRecord, program
 /** The slots of the record whose tasks have completed in the tapmesh service that the migration created. */
 export async function completedSince({ client, nodes }: Session, record: MigrationRecord,
   service: ServiceView): Promise<string[]> {
-  if (service.spec.task.restart.condition === 'any') return []
+  const { condition, maxAttempts } = service.spec.task.restart
+  if (condition === 'any' && maxAttempts === null) return []
   const tasks = await client.serviceTasks(service.name)
   const done = [...Map.groupBy(tasks, ({ slot }) => slot)]
     .filter(([, [newest]]) => newest!.id !== '' && newest!.state === 'complete' && !isFailed(newest!)).map(([slot]) =>

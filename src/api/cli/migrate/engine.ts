@@ -9,6 +9,7 @@ export const ENGINE_SOCKET_PATH = '/run/docker.sock'
 /** An engine is silent for minutes while it prepares the archive of a large image. */
 const IDLE_MS_MAX = 600_000
 const UPDATE_ATTEMPTS_MAX = 5
+const DEFAULT_GRACE_NS = 10e9
 
 export type Labels = Record<string, string>
 export type SwarmPort = { Protocol: 'tcp' | 'udp'; TargetPort: number; PublishedPort?: number; PublishMode?: string }
@@ -32,7 +33,7 @@ export type SwarmSpec = {
     }
     Networks?: { Target: string }[]
     Placement?: { Constraints?: string[]; Platforms?: object[] }
-    RestartPolicy?: { Condition?: string }
+    RestartPolicy?: { Condition?: string; MaxAttempts?: number }
     ForceUpdate?: number
   }
 }
@@ -42,7 +43,7 @@ export type SwarmService = {
   Version: { Index: number }
   Spec: SwarmSpec
   PreviousSpec?: SwarmSpec
-  Endpoint?: { Ports?: SwarmPort[] }
+  Endpoint?: { Spec?: SwarmSpec['EndpointSpec']; Ports?: SwarmPort[] }
   UpdateStatus?: { State?: string; StartedAt?: string }
 }
 
@@ -52,6 +53,7 @@ export type SwarmTask = {
   NodeID?: string
   Slot?: number
   CreatedAt: string
+  UpdatedAt?: string
   DesiredState: string
   Spec: SwarmSpec['TaskTemplate']
   Status: { State: string; Err?: string; ContainerStatus?: { ContainerID?: string } }
@@ -165,11 +167,15 @@ export async function updateObject<T extends SwarmNode | SwarmService>(engine: E
 
 const ENDED_STATES = ['complete', 'shutdown', 'failed', 'rejected', 'remove']
 
-/** The task of a node that was lost is "orphaned", and may still run. */
-export const hasEnded = ({ Status }: SwarmTask): boolean => ENDED_STATES.includes(Status.State)
+/** The task of a node that was lost is "orphaned", and may still run. One that is withdrawn while it waits stays "pending". */
+export const hasEnded = (task: SwarmTask): boolean =>
+  ENDED_STATES.includes(task.Status.State) || (['new', 'pending'].includes(task.Status.State) && !isWanted(task))
 export const isRunning = ({ Status }: SwarmTask): boolean => Status.State === 'running'
 export const isWanted = ({ DesiredState }: SwarmTask): boolean => ['running', 'ready'].includes(DesiredState)
 export const isJob = ({ Spec: { Mode } }: SwarmService): boolean => (Mode.Replicated ?? Mode.Global) === undefined
+
+export const graceMsOf = ({ TaskTemplate }: SwarmSpec): number =>
+  (TaskTemplate.ContainerSpec?.StopGracePeriod ?? DEFAULT_GRACE_NS) / 1e6
 
 export const networksOf = ({ Networks, TaskTemplate }: SwarmSpec): { Target: string }[] =>
   TaskTemplate.Networks ?? Networks ?? []

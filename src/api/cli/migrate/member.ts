@@ -32,7 +32,7 @@ export function recordedMember(service: SwarmService, { tasks }: Swarm, journal:
     return { ...common, record: label, spec: originalSpec(Spec, label), previous: isKnown ? entry.previous : undefined,
       isRestarted: wasRestarted(service) }
   }
-  if (entry === undefined || entry.isStopping === true) return null
+  if (entry === undefined || isAbandoned(entry, Spec)) return null
   const { previous, record, spec } = entry
   if (record.isUntouched === true) {
     const isRestarted = !isDeepStrictEqual([Spec, PreviousSpec], [spec, previous])
@@ -43,9 +43,18 @@ export function recordedMember(service: SwarmService, { tasks }: Swarm, journal:
   if (record.phase === 'restoring') return { ...common, record, spec, previous, isRestarted: false }
   if (record.phase === 'moved' && !own.includes(Spec.Name)) return null
   // It may have changed its data, so the version of the deploy that erased the label stays.
-  const deployed = originalSpec(Spec, record)
+  const { lacksPlacement: _, ...placedRecord } = record
+  const deployed = originalSpec(Spec, placedRecord)
   const isSame = isDeepStrictEqual(deployed.TaskTemplate, spec.TaskTemplate)
-  return { ...common, record, spec: deployed, previous: isSame ? previous : spec, isRestarted: true }
+  return { ...common, record: placedRecord, spec: deployed, previous: isSame ? previous : spec, isRestarted: true }
+}
+
+/** Whether the stop of a service was never made, or its user has deployed another version after a rollback had failed. */
+export function isAbandoned({ isStopping, previous, record, spec }: Entry, now: SwarmSpec): boolean {
+  const isOwn = [spec, previous].some(one =>
+    isDeepStrictEqual(one?.TaskTemplate.ContainerSpec, now.TaskTemplate.ContainerSpec)
+  )
+  return recordOf(now) === null && (isStopping === true || (record.phase === 'restoring' && !isOwn))
 }
 
 export function entryOf({ mounted, previous, record, spec }: Entry): readonly [string, Entry] {

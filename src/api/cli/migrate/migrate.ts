@@ -8,6 +8,9 @@ import { print } from '../output.ts'
 import { addExample, collect } from '../words.ts'
 import { ENGINE_SOCKET_PATH, makeEngine } from './engine.ts'
 
+/** As the default monitor period of an update. */
+const LASTING_MS = 5000
+
 type Flag = 'discardAnonymousVolumes' | 'dryRun' | 'force' | 'ignoreFirewall' | 'rollback'
 type Options = Partial<Record<Flag, boolean>> & { copyVolume?: string[]; dockerSocket?: string }
 
@@ -50,7 +53,8 @@ export function define(command: Command): void {
         })
       }
       await runMigration(
-        { client, engine: makeEngine(socketPath), nodes: makeNodes(client, socketPath, print), report: print },
+        { client, engine: makeEngine(socketPath), nodes: makeNodes(client, socketPath, print), report: print,
+          lastingMs: LASTING_MS },
         { names, dryRun, ignoreFirewall, rollback, discardAnonymousVolumes: options.discardAnonymousVolumes ?? false,
           copyVolumes: options.copyVolume ?? [], onAdvice: text => (advice = text),
           confirm: async question => void (force || await confirm(question, 'changed')) },

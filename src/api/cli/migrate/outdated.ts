@@ -17,7 +17,7 @@ export function outdatedTasks(service: SwarmService, all: readonly SwarmTask[]):
 
 /** The API does not show the ports that a task was created with, so its age decides. */
 function hasEarlierPorts({ PreviousSpec, Spec, UpdateStatus }: SwarmService, task: SwarmTask): boolean {
-  if (UpdateStatus?.State !== 'paused' || PreviousSpec === undefined) return false
+  if (!['paused', 'updating'].includes(UpdateStatus?.State ?? '') || PreviousSpec === undefined) return false
   if (isDeepStrictEqual(PreviousSpec.EndpointSpec, Spec.EndpointSpec)) return false
-  return Date.parse(task.CreatedAt) < Date.parse(UpdateStatus.StartedAt ?? '')
+  return Date.parse(task.CreatedAt) < Date.parse(UpdateStatus?.StartedAt ?? '')
 }

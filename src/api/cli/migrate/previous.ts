@@ -16,7 +16,7 @@ export function previousFor(member: Member, swarm: Swarm): { spec: SwarmSpec; no
   const replicas = final.Mode.Replicated?.Replicas ?? 0
   // Other replicas would remove tasks, and other ports could lose a number that Swarm has chosen.
   const spec = { ...withRecord(previous, null), Mode: final.Mode,
-    EndpointSpec: hasAutomaticPorts(record) ? final.EndpointSpec : previous.EndpointSpec }
+    ...hasAutomaticPorts(record) && { EndpointSpec: final.EndpointSpec } }
   const portsOf = ({ EndpointSpec }: SwarmSpec): unknown => [EndpointSpec?.Mode ?? 'vip', EndpointSpec?.Ports ?? []]
   const placementOf = ({ TaskTemplate: { Placement } }: SwarmSpec): unknown => ({ Constraints: [], ...Placement })
   const kept = [
@@ -42,6 +42,9 @@ export function previousFor(member: Member, swarm: Swarm): { spec: SwarmSpec; no
       spec.UpdateConfig = { Parallelism: 1, ...spec.UpdateConfig, Order: 'start-first' }
       kept.push('the current update order')
     }
+  } else {
+    // To Swarm, a part that is empty differs from one that is absent.
+    Object.assign(spec, { TaskTemplate: final.TaskTemplate, EndpointSpec: final.EndpointSpec })
   }
   return { spec, ...kept.length > 0 && { note: `its previous specification returns with ${kept.join(' and ')}` } }
 }
@@ -53,12 +56,19 @@ function obstacleOf(previous: SwarmSpec, final: SwarmSpec, { configs, networks, 
     && networksOf(previous).every(({ Target }) => networks.some(({ Id }) => Id === Target))
   if (!isWhole) return 'one of its configs, secrets or networks was removed'
   const replicas = final.Mode.Replicated?.Replicas ?? 0
+  const addressesOf = (spec: SwarmSpec): unknown => [networksOf(spec).map(({ Target }) => Target).sort(),
+    spec.EndpointSpec?.Mode ?? 'vip',
+    spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode !== 'host') === true]
+  const hasTasks = replicas > (startsFirst(final) ? 0 : 1)
+  if (hasTasks && !isDeepStrictEqual(addressesOf(previous), addressesOf(final))) {
+    return 'it has other networks, and Swarm would change the VIPs of the running tasks'
+  }
   const condition = final.TaskTemplate.RestartPolicy?.Condition ?? 'any'
   // Swarm watches the tasks that an update starts, and not those that it keeps.
   const isWatched = final.Mode.Global ? condition === 'none' : replicas > 0 && !startsFirst(final)
   if (isWatched && final.UpdateConfig?.FailureAction === 'rollback') {
     return 'Swarm would deploy it if a task failed at its start'
   }
-  return condition !== 'any' && replicas > (startsFirst(final) ? 0 : 1) ? 'a task that may complete would start twice'
+  return condition !== 'any' && hasTasks ? 'a task that may complete would start twice'
     : null
 }

@@ -31,6 +31,8 @@ const recordShape = z.object({
   /** It had no task to stop and no port. It gets no label, because any update could run its completed tasks again. */
   isUntouched: z.literal(true).optional(),
   constraints: z.array(z.string()),
+  /** Its specification had no `Placement`. */
+  lacksPlacement: z.literal(true).optional(),
   /** With the numbers that Swarm has chosen. */
   ports: z.array(z.custom<SwarmPort>()),
   /** As specified, if Swarm has chosen a number. */
@@ -65,13 +67,19 @@ export function currentTasks({ ID, Spec }: SwarmService, all: readonly SwarmTask
     .sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || compareText(a.NodeID ?? '', b.NodeID ?? ''))
 }
 
+/** With the condition "any", Swarm withdraws a task without a successor once the slot has used up its attempts. */
+function isFinal(task: SwarmTask): boolean {
+  const { Condition = 'any', MaxAttempts } = task.Spec.RestartPolicy ?? {}
+  return Condition !== 'any' || (Boolean(MaxAttempts) && !isWanted(task))
+}
+
 /** The slots whose last task has completed and is not restarted. They are named as in a record. */
 export function completedSlots(service: SwarmService, all: readonly SwarmTask[]): string[] {
   const tasks = all.filter(({ DesiredState, ServiceID }) => ServiceID === service.ID && DesiredState !== 'remove')
   const done = [...Map.groupBy(tasks, ({ NodeID, Slot }) => Slot ?? NodeID).values()]
     .filter(own => !own.some(isRunning))
     .map(own => own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))[0]!)
-    .filter(({ Spec, Status }) => Status.State === 'complete' && (Spec.RestartPolicy?.Condition ?? 'any') !== 'any')
+    .filter(task => task.Status.State === 'complete' && isFinal(task))
   const { Replicated } = service.Spec.Mode
   if (Replicated === undefined) return done.flatMap(({ NodeID }) => NodeID ?? []).sort()
   return currentTasks(service, all)
@@ -112,6 +120,7 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
     ...idle.length > 0 && { idle },
     ...isOver && ports.length === 0 && { isUntouched: true },
     constraints: Spec.TaskTemplate.Placement?.Constraints ?? [],
+    ...Spec.TaskTemplate.Placement === undefined && { lacksPlacement: true },
     ports: numbered,
     ...numbered.some((port, n) => port !== ports[n]) && { wantedPorts: ports },
   }
@@ -126,13 +135,20 @@ export function withRecord(spec: SwarmSpec, record: MigrationRecord | null): Swa
 
 type Placed = Readonly<{ replicas: number; constraints: string[]; ports: SwarmPort[] }>
 
+/**
+ * It adds no empty part. Swarm replaces the tasks if `EndpointSpec` appears, and its managers crash, also at each later
+ * start, if a service loses a `Placement` that its tasks have.
+ */
 export function placed(spec: SwarmSpec, { constraints, ports, replicas }: Placed): SwarmSpec {
   const { EndpointSpec, Mode, TaskTemplate } = spec
+  const { Placement } = TaskTemplate
   return {
     ...spec,
     Mode: Mode.Replicated ? { Replicated: { Replicas: replicas } } : Mode,
-    EndpointSpec: { ...EndpointSpec, Ports: ports },
-    TaskTemplate: { ...TaskTemplate, Placement: { ...TaskTemplate.Placement, Constraints: constraints } },
+    ...(EndpointSpec !== undefined || ports.length > 0) && { EndpointSpec: { ...EndpointSpec, Ports: ports } },
+    TaskTemplate: { ...TaskTemplate,
+      ...(Placement !== undefined || constraints.length > 0)
+        && { Placement: { ...Placement, Constraints: constraints } } },
   }
 }
 
@@ -143,8 +159,10 @@ export function stoppedSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec
 }
 
 export function originalSpec(spec: SwarmSpec, record: MigrationRecord): SwarmSpec {
+  const { Placement: _, ...unplaced } = spec.TaskTemplate
+  const own = record.lacksPlacement === true ? { ...spec, TaskTemplate: unplaced } : spec
   return withRecord(
-    placed(spec, { ...record, replicas: record.nodes.length, ports: record.wantedPorts ?? record.ports }), null,
+    placed(own, { ...record, replicas: record.nodes.length, ports: record.wantedPorts ?? record.ports }), null,
   )
 }
 

@@ -3,9 +3,9 @@
 // Swarm knows nothing of volumes, and has no option to place a slot. So the service gains its replicas a few at a time, while
 // all other nodes are paused. Every step can be repeated after an interruption.
 import { isDeepStrictEqual } from 'node:util'
-import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
-import { type Engine, hasEnded, hasLocalData, isWanted, type SwarmNode, type SwarmService, type SwarmSpec,
-  type SwarmTask, tasksOf, updateObject } from './engine.ts'
+import { ApiError, ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
+import { type Engine, graceMsOf, hasEnded, hasLocalData, isWanted, networksOf, type SwarmNode, type SwarmPort,
+  type SwarmService, type SwarmSpec, type SwarmTask, tasksOf, updateObject } from './engine.ts'
 import type { Member } from './member.ts'
 import { hasTemplate } from './outdated.ts'
 import { previousFor, startsFirst } from './previous.ts'
@@ -17,8 +17,6 @@ import { REACTION_MS_MAX, waitFor } from './wait.ts'
 
 /** For a step without which the service can still start. */
 const ATTEMPT_MS_MAX = 20_000
-/** It takes no number. */
-const SPARE_PORT = { Protocol: 'tcp', TargetPort: 1, PublishMode: 'host' } as const
 
 /** Pauses and activates the nodes of the Swarm that the user has left active. */
 export class Gate {
@@ -53,7 +51,7 @@ export class Gate {
 type Job = Readonly<{ session: Session; member: Member; swarm: Swarm; gate: Gate; final: SwarmSpec }>
 
 /**
- * All nodes are active afterwards. After a failure they may stay paused, because a slot could start on any of them.
+ * All nodes are active afterwards. They stay paused if the engine cannot be reached, or the command is killed.
  * @param member without the slots that must not run
  */
 export async function restore(session: Session, member: Member, swarm: Swarm, gate: Gate): Promise<void> {
@@ -65,19 +63,36 @@ export async function restore(session: Session, member: Member, swarm: Swarm, ga
     else if (!hasTemplate(previous.TaskTemplate, job.final)) return release(job)
   }
   try {
-    await start(job, previous)
+    await start(job, previous).catch(async (error: unknown) => {
+      if (!(error instanceof SwapError)) throw error
+      session.report(`Warning: ${spec.Name} does not get its previous specification back: ${error.message}`)
+      await reset(job)
+      await start(job, job.final)
+    })
   } catch (error) {
-    if (!(error instanceof SwapError)) throw error
-    session.report(`Warning: ${spec.Name} does not get its previous specification back: ${error.message}`)
-    await reset(job)
-    await start(job, job.final)
+    if (!isRefusal(error)) throw error
+    // A task that waits would start on any node.
+    if ((await tasksNow(job)).some(task => isWanted(task) && !task.NodeID)
+      || recordOf((await serviceNow(job)).Spec) === null) {
+      await reset(job)
+    }
+    await gate.open()
+    throw error
   }
 }
 
+const isRefusal = (error: unknown): boolean => error instanceof TapmeshError && !(error instanceof ApiError)
+
 class SwapError extends Error {}
 
-const update = ({ member, session }: Job, spec: SwarmSpec): Promise<void> =>
-  updateSwarmService(session.engine, member.swarm.ID, () => spec)
+/** A service keeps a `Placement` while any of its tasks has one: see placed(). */
+async function update(job: Job, spec: SwarmSpec): Promise<void> {
+  const { TaskTemplate } = spec
+  const isLost = TaskTemplate.Placement === undefined
+    && (await tasksNow(job)).some(task => task.Spec.Placement !== undefined && hasTemplate(task.Spec, spec))
+  await updateSwarmService(job.session.engine, job.member.swarm.ID,
+    () => isLost ? { ...spec, TaskTemplate: { ...TaskTemplate, Placement: {} } } : spec)
+}
 
 const serviceNow = ({ member, session }: Job): Promise<SwarmService> =>
   session.engine.json(`/services/${member.swarm.ID}`)
@@ -122,7 +137,7 @@ async function start(job: Job, previous: SwarmSpec): Promise<void> {
     await update(job, final)
     await waitFor(async () => await hasFinalSpec(job) ? undefined : 'Swarm has not replaced its task', ATTEMPT_MS_MAX)
   } catch (error) {
-    throw error instanceof TapmeshError && previous !== final ? new SwapError(messageOf(error)) : error
+    throw isRefusal(error) && previous !== final ? new SwapError(messageOf(error)) : error
   }
   await release(job)
 }
@@ -136,7 +151,7 @@ async function release(job: Job): Promise<void> {
     await waitFor(async () =>
       (await tasksNow(job)).some(task => !isWanted(task) && task.NodeID && !hasEnded(task))
         ? `a task of ${spec.Name} has not exited` : undefined,
-      (spec.TaskTemplate.ContainerSpec?.StopGracePeriod ?? 0) / 1e6 + REACTION_MS_MAX)
+      graceMsOf(spec) + REACTION_MS_MAX)
     await gate.open([record.nodes[waiting.Slot! - 1]!])
     await waitForNodes(job, [waiting.Slot!])
   }
@@ -155,19 +170,24 @@ async function clearHistory(job: Job): Promise<void> {
 }
 
 /**
- * Swarm keeps the number of a port when the service stops naming it. It only notices that change if the count of the ports
- * changes too; otherwise it would replace the tasks at each update.
+ * Swarm keeps the number of a port when the service stops naming it. But it notices that change only together with one of
+ * the networks, and would otherwise replace the tasks at each later update.
  */
 async function reservePorts(job: Job): Promise<void> {
   const { record, spec } = job.member
   if (!hasAutomaticPorts(record) || !isStopped((await serviceNow(job)).Spec)) return
   const stopped = stoppedSpec(spec, record)
-  for (const Ports of [[...record.ports, SPARE_PORT], record.wantedPorts!]) {
-    await update(job, { ...stopped, EndpointSpec: { ...spec.EndpointSpec, Ports } })
+  const Networks = networksOf(spec).length > 0 && spec.Networks === undefined ? [] : [{ Target: 'bridge' }]
+  const numbersOf = (ports: readonly SwarmPort[] = []): string => ports.map(port => port.PublishedPort ?? 0).join()
+  for (const [Ports, TaskTemplate] of [[record.ports, { ...stopped.TaskTemplate, Networks }],
+    [record.wantedPorts!, stopped.TaskTemplate]] as const) {
+    await update(job, { ...stopped, TaskTemplate, EndpointSpec: { ...spec.EndpointSpec, Ports } })
     await waitFor(async () =>
-      (await serviceNow(job)).Endpoint?.Ports?.length === Ports.length
-        ? undefined : `Swarm has not allocated the ports of ${spec.Name}`
-    )
+      numbersOf((await serviceNow(job)).Endpoint?.Spec?.Ports) === numbersOf(Ports)
+        ? undefined : `Swarm has not allocated the ports of ${spec.Name}`, ATTEMPT_MS_MAX).catch((error: unknown) => {
+        if (!(error instanceof ConflictError)) throw error
+        job.session.report(`Warning: ${error.message}; its next update may replace its tasks`)
+      })
   }
 }
 
@@ -206,11 +226,8 @@ async function waitForNodes(job: Job, slots: readonly number[]): Promise<void> {
     const cause = tasks.find(task => task.Slot === slot && isWanted(task))?.Status.Err ?? 'no reason'
     return slot === undefined ? undefined
       : `Swarm has not placed ${spec.Name}.${slot} on ${node ?? 'a node'} (${cause})`
-  }, isNeeded ? REACTION_MS_MAX : ATTEMPT_MS_MAX).catch(async (error: unknown) => {
-    if (!(error instanceof ConflictError)) throw error
-    if (!isNeeded) return session.report(`Warning: ${error.message}`)
-    await reset(job)
-    await gate.open()
-    throw error
+  }, isNeeded ? REACTION_MS_MAX : ATTEMPT_MS_MAX).catch((error: unknown) => {
+    if (isNeeded || !(error instanceof ConflictError)) throw error
+    session.report(`Warning: ${error.message}`)
   })
 }

@@ -2,18 +2,21 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../../base/errors.ts'
 import { forSwarm } from './completed.ts'
-import { hasLocalData, isRunning, tasksOf } from './engine.ts'
+import { hasLocalData } from './engine.ts'
 import { advance, inPhase, type Member } from './member.ts'
 import { mayRunInTapmesh, type Rollback, withCompleted } from './plan/rollback.ts'
 import { ingressPortsOf } from './plan/services.ts'
-import { completedSlots, currentTasks, isStopped, originalSpec, stoppedSpec, updateSwarmService } from './record.ts'
-import { Gate, restore } from './restore.ts'
+import { isStopped, stoppedSpec, updateSwarmService } from './record.ts'
+import { restoreAll } from './restore-all.ts'
 import { waitUntilStopped } from './stop.ts'
-import type { Session, Swarm } from './swarm.ts'
-import { REACTION_MS_MAX, START_MS_MAX, waitFor } from './wait.ts'
+import type { Session } from './swarm.ts'
+import { REACTION_MS_MAX } from './wait.ts'
 
-/** No service starts in Swarm before every node has confirmed that it runs no task of any of them. */
-export async function rollBack(session: Session, plan: Rollback): Promise<void> {
+/**
+ * No service starts in Swarm before every node has confirmed that it runs no task of any of them.
+ * @returns what is wrong with those that do not run as they did
+ */
+export async function rollBack(session: Session, plan: Rollback): Promise<string[]> {
   const { engine, journal, report } = session
   const { active, members, swarm } = plan
   await removeFromTapmesh(session, plan)
@@ -28,7 +31,6 @@ export async function rollBack(session: Session, plan: Rollback): Promise<void> 
   await advance(session, changed, 'restoring', false)
   await journal.write(members.filter(member => !changed.includes(member)).map(({ spec }) => [spec.Name, null]), active)
 
-  const gate = new Gate(engine, active)
   // The service at which a run was interrupted may have a task that must not get a node.
   const isBegun = ({ record, swarm: { Spec } }: Member): number =>
     record.phase === 'restoring' ? 1 + Number(!isStopped(Spec)) : 0
@@ -36,16 +38,9 @@ export async function rollBack(session: Session, plan: Rollback): Promise<void> 
     isBegun(b) - isBegun(a) || Number(hasLocalData(b.spec)) - Number(hasLocalData(a.spec))
   )
     .map(member => forSwarm(inPhase(member, 'restoring'), swarm))
-  for (const member of left) {
-    report(`Starting ${member.spec.Name} in Swarm`)
-    await restore(session, member, swarm, gate)
-    await journal.write([[member.spec.Name, null]])
-  }
-  await gate.open()
+  const faults = await restoreAll(session, left, plan)
   await journal.write([], [])
-  for (const member of left) await waitUntilRunning(session, member, active)
-  for (const member of left.filter(({ spec }) => spec.Mode.Replicated)) await reportMovedSlots(session, member, swarm)
-  report(`Running in Swarm: ${members.map(({ spec }) => spec.Name).join(', ')}`)
+  return faults
 }
 
 async function removeFromTapmesh(session: Session, { members, nodes, removed }: Rollback): Promise<void> {
@@ -70,35 +65,4 @@ async function removeFromTapmesh(session: Session, { members, nodes, removed }: 
     timeoutMs: Math.max(0, ...removed.map(({ spec }) => spec.task.stopGraceMs ?? 0)) + REACTION_MS_MAX,
   }
   await session.nodes.run('release', new Map(nodes.map(node => [node, request])))
-}
-
-async function waitUntilRunning({ engine }: Session, { record, spec, swarm: service }: Member,
-  active: readonly string[]): Promise<void> {
-  const restored = { ...service, Spec: originalSpec(spec, record) }
-  const wanted = Math.min(record.running,
-    spec.Mode.Global ? record.nodes.filter(id => active.includes(id!)).length : Infinity)
-  await waitFor(async () => {
-    const tasks = (await tasksOf(engine, [service.ID])).filter(({ DesiredState }) => DesiredState !== 'remove')
-    // A short task may complete between two polls. A global service keeps the history of its earlier ones.
-    const done = completedSlots(restored, tasks).filter(slot => spec.Mode.Replicated || record.nodes.includes(slot))
-    const count = tasks.filter(isRunning).length + done.length
-    return count >= wanted ? undefined
-      : `service ${spec.Name} (see \`docker service ps ${spec.Name}\`) runs only ${count} of ${wanted} tasks`
-  }, START_MS_MAX)
-}
-
-/** Swarm starts a task that has failed on any node. */
-async function reportMovedSlots({ engine, report }: Session, { record, spec, swarm: service }: Member,
-  { nodes }: Swarm): Promise<void> {
-  const nameOf = (id: unknown): string | undefined => nodes.find(({ ID }) => ID === id)?.Description.Hostname
-  for (const task of currentTasks({ ...service, Spec: originalSpec(spec, record) },
-    await tasksOf(engine, [service.ID]))) {
-    const before = nameOf(record.nodes[task.Slot! - 1])
-    if (!isRunning(task) || before === undefined || before === nameOf(task.NodeID)) continue
-    report(
-      `Warning: Swarm runs ${spec.Name}.${task.Slot} on ${nameOf(task.NodeID)}, and ${
-        hasLocalData(spec) ? 'ITS DATA IS' : 'it ran'
-      } on ${before}`,
-    )
-  }
 }

@@ -5,11 +5,11 @@ import type { SwarmService } from './engine.ts'
 import { removeLeftovers } from './jobs.ts'
 import { Journal } from './journal.ts'
 import { withLock } from './lock.ts'
+import { isAbandoned } from './member.ts'
 import { moveGroup, prepare } from './move.ts'
 import type { Findings } from './plan/findings.ts'
 import { makePlan, type PlanOptions } from './plan/plan.ts'
 import { planRollback } from './plan/rollback.ts'
-import { recordOf } from './record.ts'
 import { rollBack } from './rollback.ts'
 import { retry, waitUntilRunning } from './start.ts'
 import type { Session, Systems } from './swarm.ts'
@@ -43,9 +43,7 @@ async function forgetAbandoned({ engine, journal }: Session): Promise<void> {
   const unfinished = [...journal.entries].filter(([, { record }]) => record.phase !== 'moved')
   if (unfinished.length === 0) return
   const specs = new Map((await engine.json<SwarmService[]>('/services')).map(({ Spec }) => [Spec.Name, Spec]))
-  const abandoned = unfinished.filter(([name, { isStopping }]) =>
-    !specs.has(name) || (isStopping === true && recordOf(specs.get(name)!) === null)
-  )
+  const abandoned = unfinished.filter(([name, entry]) => !specs.has(name) || isAbandoned(entry, specs.get(name)!))
   if (abandoned.length > 0) await journal.write(abandoned.map(([name]) => [name, null]))
 }
 
@@ -69,8 +67,10 @@ async function goBack(session: Session, options: RunOptions): Promise<void> {
   const plan = await planRollback(session, options.names)
   if (plan === null) return session.report('Nothing to roll back')
   if (!await review(session, plan, options, 'The services are down from their removal until they run in Swarm.')) return
-  await advising(options, 'the services may be down, and nodes of the Swarm paused; run the command again to continue',
-    rollBack(session, plan))
+  const faults = await advising(options, 'the services may be down; run the command again to continue, and until then '
+    + 'activate no paused node of the Swarm', rollBack(session, plan))
+  if (faults.length > 0) throw new ConflictError(`the services are back in Swarm, but ${faults.join('; ')}`)
+  session.report(`Running in Swarm: ${plan.members.map(({ spec }) => spec.Name).join(', ') || 'all services'}`)
 }
 
 /** Prints a plan. @returns whether to carry it out @throws ConflictError if it has problems, or the user declines */
@@ -86,10 +86,10 @@ async function review({ report }: Session, { notes, problems, steps }: Findings,
   return !dryRun
 }
 
-async function advising({ onAdvice }: RunOptions, advice: string, work: Promise<void>): Promise<void> {
+async function advising<T>({ onAdvice }: RunOptions, advice: string, work: Promise<T>): Promise<T> {
   onAdvice(advice)
   try {
-    await work
+    return await work
   } catch (error) {
     throw new TapmeshError(error instanceof TapmeshError ? error.code : 'TM_MIGRATION',
       `${messageOf(error)}; ${advice}`, {}, error)

@@ -16,6 +16,8 @@ export abstract class FakeScheduler {
   tasks: SwarmTask[] = []
   /** By image: the IDs of the only nodes that have it. */
   readonly imageHolders = new Map<string, string[]>()
+  /** The services whose next task fails, and gets a successor on another node. */
+  readonly crashesOnce = new Set<string>()
   /** Called before a task starts. */
   onStart: (name: string, task: SwarmTask) => Promise<void> = async () => {}
   readonly #random
@@ -69,15 +71,19 @@ export abstract class FakeScheduler {
   }
 
   async reconcile(service: SwarmService): Promise<void> {
+    const losesPlacement = service.Spec.TaskTemplate.Placement === undefined
+      && this.#slots(service).flat().some(task =>
+        task.Spec.Placement !== undefined && hasTemplate(task.Spec, service.Spec)
+      )
+    if (losesPlacement) throw new Error('dockerd panics: nil Placement')
     const ports = service.Spec.EndpointSpec?.Ports ?? []
-    const before = service.Endpoint?.Ports ?? []
-    service.Endpoint = {
+    const before = service.Endpoint?.Ports?.length === ports.length ? service.Endpoint.Ports : []
+    service.Endpoint = { Spec: service.Spec.EndpointSpec,
       Ports: ports.map(port =>
         port.PublishedPort || port.PublishMode === 'host' ? port
           : { ...port,
             PublishedPort: before.find(one => one.TargetPort === port.TargetPort)?.PublishedPort ?? ++this.#lastPort }
-      ),
-    }
+      ) }
     if (service.Spec.Mode.Global) this.#coverNodes(service)
     else this.#scale(service, service.Spec.Mode.Replicated!.Replicas)
     await this.#settle(service)
@@ -144,6 +150,10 @@ export abstract class FakeScheduler {
       task.NodeID = node.ID
       await this.onStart(service.Spec.Name, task)
       this.#run(task, true)
+      if (this.crashesOnce.delete(service.Spec.Name)) {
+        end(task, 'failed')
+        this.#create(service, task.Slot).NodeID = this.nodes.find(other => other !== node)!.ID
+      }
       if (!JSON.stringify(task.Spec).includes(BROKEN)) continue
       end(task, 'failed')
       service.UpdateStatus = { State: 'paused' }
@@ -198,8 +208,9 @@ export abstract class FakeScheduler {
   }
 }
 
+/** A task that has not started stays pending. */
 function end(task: SwarmTask, State: string): void {
-  Object.assign(task, { DesiredState: 'shutdown', Status: { ...task.Status, State } })
+  Object.assign(task, { DesiredState: 'shutdown', Status: { ...task.Status, ...isRunning(task) && { State } } })
 }
 
 function restarts({ Spec, Status }: SwarmTask): boolean {

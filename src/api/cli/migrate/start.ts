@@ -13,7 +13,8 @@ import { START_MS_MAX, waitFor } from './wait.ts'
 const FAILING_MS_MAX = 120_000
 /** For how long a service with few attempts waits for those with data, which may in turn need it. */
 const HEAD_START_MS = 60_000
-const LASTING_MS = 5000
+/** After this, it prints why a service is not ready. */
+const QUIET_MS = 10_000
 
 /** The newest task of each slot. */
 const lastTasks = (tasks: readonly ServiceTaskView[]): ServiceTaskView[] =>
@@ -66,22 +67,23 @@ export async function retry({ client, report }: Session, member: Member): Promis
 }
 
 /** As many tasks must run, or have completed here, as ran in Swarm. */
-export async function waitUntilRunning({ client, report }: Session, member: Member,
+export async function waitUntilRunning({ client, lastingMs, report }: Session, member: Member,
   timeoutMs = START_MS_MAX): Promise<void> {
   const { record, spec: { Name: name } } = member
   const hint = `see \`tapmesh service ps --no-trunc ${name}\` and \`tapmesh service logs ${name}\``
   let failingSinceMs: number | undefined
+  let quietUntilMs = performance.now() + QUIET_MS
   const seenMs = new Map<string, number>()
   /** A service that gives up after some failures counts once its task has lasted, so that this run reports them. */
   const hasLasted = ({ spec }: ServiceView, { id, state }: ServiceTaskView): boolean => {
     if (spec.task.restart.maxAttempts === null || state === 'complete') return true
     if (!seenMs.has(id)) seenMs.set(id, performance.now())
-    return performance.now() - seenMs.get(id)! >= LASTING_MS
+    return performance.now() - seenMs.get(id)! >= lastingMs
   }
   await waitFor(async () => {
     const [service, tasks] = [await client.service(name), await client.serviceTasks(name)]
     const { failedTask, failure, overall, waiting } = progressOf(service, tasks, new Set(), service.generation)
-    const count = lastTasks(tasks).filter(task => isUp(service, task) && hasLasted(service, task)).length
+    const count = lastTasks(tasks).filter(task => isUp(task) && hasLasted(service, task)).length
     // A node that has left, or a user who has scaled the service, lowers the number.
     if (count >= Math.min(record.running, service.wanted - tasks.filter(isFromSwarm).length)) return undefined
     const isFailing = failure !== null && lastTasks(tasks).some(({ state }) => state === 'pending')
@@ -91,14 +93,18 @@ export async function waitUntilRunning({ client, report }: Session, member: Memb
       || performance.now() - (failingSinceMs ?? Infinity) > FAILING_MS_MAX
     if (failure !== null && isOver)
       throw new ConflictError(`service ${name} does not run in tapmesh: ${failure}; ${hint}`)
+    if (!isFailing && performance.now() > quietUntilMs) {
+      report(`Waiting for ${name}: ${waiting || lastTasks(tasks).find(({ error }) => error !== '')?.error || overall}`)
+      quietUntilMs = Infinity
+    }
     return `service ${name} (${waiting || hint}) runs only ${overall}`
   }, timeoutMs)
 }
 
 const isFromSwarm = ({ id, state }: ServiceTaskView): boolean => id === '' && state === 'complete'
 
-function isUp({ spec }: ServiceView, task: ServiceTaskView): boolean {
-  if (task.state === 'complete') return spec.task.restart.condition !== 'any' && !isFailed(task) && !isFromSwarm(task)
+function isUp(task: ServiceTaskView): boolean {
+  if (task.state === 'complete') return !isFailed(task) && !isFromSwarm(task)
   return task.state === 'running' && task.desired === 'running' && !task.isAway
 }
 

@@ -2,13 +2,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../../base/errors.ts'
 import { GRACE_MS_MAX } from '../../limits.ts'
-import { hasEnded, hasLocalData, isWanted, type SwarmService, tasksOf } from './engine.ts'
+import { graceMsOf, hasEnded, hasLocalData, isWanted, type SwarmService, tasksOf } from './engine.ts'
 import { entryOf, type Member } from './member.ts'
 import { firstRecord, type MigrationRecord, stoppedSpec, updateSwarmService } from './record.ts'
 import type { Session, Swarm } from './swarm.ts'
 import { REACTION_MS_MAX, waitFor } from './wait.ts'
-
-const DEFAULT_GRACE_NS = 10e9
 
 /**
  * The user may have confirmed the plan long after it was made, so all of them are checked before the first one stops.
@@ -56,8 +54,7 @@ async function recordNow({ engine }: Session, { record, spec, swarm }: Member, n
 export async function waitUntilStopped({ engine }: Session, members: readonly Member[],
   { nodes }: Swarm): Promise<void> {
   const ids = members.map(({ swarm }) => swarm.ID)
-  const graceMs = Math.max(...members
-    .map(({ spec }) => (spec.TaskTemplate.ContainerSpec?.StopGracePeriod ?? DEFAULT_GRACE_NS) / 1e6))
+  const graceMs = Math.max(...members.map(({ spec }) => graceMsOf(spec)))
   await waitFor(async () => {
     // A task without a node has no container, and gets none once Swarm has withdrawn it.
     const task = (await tasksOf(engine, ids)).find(one => !hasEnded(one) && (Boolean(one.NodeID) || isWanted(one)))

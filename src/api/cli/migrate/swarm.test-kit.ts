@@ -139,6 +139,7 @@ export class FakeSwarm extends FakeScheduler {
       if (this.imageHolders.get(name)?.includes(node) === false) throw new NotFoundError(target)
       return { Id: this.imageIds.get(name) ?? IMAGE_ID, Size: 1000 }
     }
+    if (kind === 'distribution') throw new NotFoundError(target)
     if (kind === 'containers') return id === 'json' ? this.#containersOf(node) : { State: { Pid: Number(id) } }
     if (kind === 'volumes')
       return id ? this.volumes.get(node)!.find(({ Name }) => Name === id) : { Volumes: this.volumes.get(node) }
@@ -229,7 +230,8 @@ export async function startBoth(t: ExecutionContext, hosts = ['node1', 'node2'],
         await use({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }, '').finally(() => server.close())
       },
     }
-    const error = await runMigration({ client: clientOf('node1'), engine: engineOf('node1'), nodes, report },
+    const error = await runMigration({ client: clientOf('node1'), engine: engineOf('node1'), nodes, report,
+      lastingMs: 0 },
       { names: [], copyVolumes: [], onAdvice: () => {}, ignoreFirewall: false, rollback: false, dryRun: false,
         confirm: async () => {}, ...options })
       .then(() => '', ({ message }: Error) => message)

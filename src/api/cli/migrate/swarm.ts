@@ -11,7 +11,14 @@ import type { Journal } from './journal.ts'
 export const STACK_LABEL = 'com.docker.stack.namespace'
 
 /** The two systems, and the user. */
-export type Systems = Readonly<{ client: Client; engine: Engine; nodes: Nodes; report: (line: string) => void }>
+export type Systems = Readonly<{
+  client: Client
+  engine: Engine
+  nodes: Nodes
+  report: (line: string) => void
+  /** For how long a task must run until a failure no longer counts as one of its start. */
+  lastingMs: number
+}>
 export type Session = Systems & Readonly<{ journal: Journal }>
 
 export type Swarm = Readonly<{

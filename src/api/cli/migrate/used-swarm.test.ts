@@ -183,3 +183,73 @@ test('a cluster that is held at an older level starts a service without its comp
   t.regex((await migrate()).output, /pool: completed tasks do not run again, so it gets 1 of 2 replicas/)
   t.deepEqual(await placesOf('pool'), ['node2'])
 })
+
+test('a rollback is refused if a prune has removed a volume or an image, or another service has the port', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node2', 'data', 'rows')
+  const { Spec } = swarm.addService('db', { on: ['node2'], container: volume('data') })
+  const Ports = Spec.EndpointSpec.Ports = [{ Protocol: 'udp', TargetPort: 53, PublishedPort: 31_978 }]
+  t.is((await migrate()).error, '')
+  t.regex((await migrate({ copyVolumes: ['*'] })).output, /data on node2 .*an earlier migration has copied it\n.*Done/s)
+  swarm.volumes.clear()
+  swarm.imageHolders.set('local/app:1', [])
+  swarm.addService('dns', { on: [] }).Endpoint = { Ports }
+  const { error, output } = await migrate({ rollback: true, names: ['db'] })
+  t.regex(output, /dns has its port 31978.*volume data on node2: Docker no longer.*local\/app:1: Docker no longer/s)
+  t.regex(error, /nothing was changed/)
+})
+
+test('a slot that fails at its start in Swarm, and leaves its data, starts again', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  swarm.addVolume('node2', 'uploads', 'files')
+  swarm.addService('app', { on: ['node2'], container: volume('uploads') })
+  t.is((await migrate()).error, '')
+  swarm.crashesOnce.add('app')
+  const { error, output } = await migrate({ rollback: true })
+  t.is(error, '')
+  t.regex(output, /Stopping app in Swarm, because a task has failed/)
+  t.deepEqual(nodesOf(swarm, 'app'), ['node2'])
+})
+
+test('a service that a program has created without a placement or an endpoint gets neither', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  for (const service of [swarm.addService('web', { on: ['node2', 'node1'] }), swarm.addService('agent', {})]) {
+    delete service.Spec.EndpointSpec
+    delete service.Spec.TaskTemplate.Placement
+    service.PreviousSpec = { ...service.Spec, Labels: { version: '1' } }
+  }
+  const specs = () => JSON.parse(JSON.stringify(swarm.services.map(({ PreviousSpec, Spec }) => [PreviousSpec, Spec])))
+  const before = specs()
+  t.is((await migrate()).error, '')
+  t.is((await migrate({ rollback: true })).error, '')
+  t.deepEqual(specs(), before)
+})
+
+test('a task that waits does not block the stop, but one that is stuck or keeps failing is refused', async t => {
+  const { client, migrate, swarm } = await startBoth(t)
+  swarm.addService('agent', {})
+  swarm.running('agent')[1].Status = { State: 'pending' }
+  swarm.addService('once', { on: ['node1'] }).Spec.TaskTemplate.RestartPolicy.MaxAttempts = 1
+  swarm.complete('once')
+  swarm.addService('stuck', { on: ['node1'] })
+  swarm.tasks.push({ ...swarm.tasks.at(-1), ID: 'old', DesiredState: 'shutdown', UpdatedAt: '2020-01-01T00:00:00Z' })
+  swarm.addService('looping', { on: ['node1'], container: volume('data') })
+  const last = Object.assign(swarm.tasks.at(-1), { CreatedAt: new Date().toISOString() })
+  for (const ID of ['1', '2'])
+    swarm.tasks.push({ ...last, ID, CreatedAt: ID, DesiredState: 'shutdown', Status: { State: 'failed' } })
+  t.regex((await migrate()).output,
+    /Problems:\n.*looping: slot 1 keeps failing.*\n.*stuck: Swarm has shut down its task old/)
+  t.is((await migrate({ names: ['agent', 'once'] })).error, '')
+  t.like(await client.serviceTasks('once'), [{ id: '', state: 'complete' }])
+})
+
+test('a failed rollback that the user has finished with another version is not resumed', async t => {
+  const { client, migrate, swarm } = await startBoth(t)
+  const web = swarm.addService('web', { on: ['node1'] })
+  const deployed = withImage(web.Spec, 'local/app:2')
+  await migrate()
+  await migrate({ rollback: true }, failAt('/nodes/swarm-node2/update'))
+  await swarm.update(web, deployed)
+  t.is((await migrate({ rollback: true })).error, '')
+  t.deepEqual([web.Spec, await client.configs()], [deployed, []])
+})

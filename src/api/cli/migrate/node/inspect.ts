@@ -12,7 +12,7 @@ import { surveyVolumes, type VolumeReport } from './volumes.ts'
 /** Only the firewall's verdict on it matters, and no packet is sent. */
 const SAMPLE_TASK_ADDRESS = '172.18.0.3'
 
-/** `isBrief`: without the volumes, which take long. */
+/** `isBrief`: without the files of the volumes, which take long. */
 export type InspectRequest = Readonly<{ images: readonly string[]; ports: readonly Port[]; isBrief?: boolean }>
 
 export type NodeReport = Readonly<{
@@ -72,7 +72,7 @@ export async function inspect(host: Host, request: InspectRequest): Promise<Node
     ...own,
     swarmId,
     engineSettings: settingsOf(info!),
-    volumes: request.isBrief === true ? [] : await surveyVolumes(host),
+    volumes: await surveyVolumes(host, request.isBrief !== true),
     images: await imagesIn(host, request.images),
     containers: (await listContainers(engine)).map(container => ({
       name: nameOf(container),

@@ -46,12 +46,13 @@ export type VolumeCopy = Readonly<{
   mark: string
 }>
 
-export async function surveyVolumes({ engine }: Host): Promise<VolumeReport[]> {
+export async function surveyVolumes({ engine }: Host, withFiles: boolean): Promise<VolumeReport[]> {
   const { Volumes } = await engine.json<{ Volumes: EngineVolume[] | null }>('/volumes')
   const reports: VolumeReport[] = []
   for (const volume of (Volumes ?? []).filter(({ Name }) => !ANONYMOUS_VOLUME.test(Name))) {
     const options = optionsOf(volume)
-    const files = volume.Driver === 'local' && options === undefined ? await surveyFiles(volume.Mountpoint) : undefined
+    const files = withFiles && volume.Driver === 'local' && options === undefined ? await surveyFiles(volume.Mountpoint)
+      : undefined
     const device = files?.hasDevice ? await deviceIn(volume.Mountpoint) : ''
     reports.push({ name: volume.Name, bytes: files?.bytes ?? null, changedAt: files?.changedAt ?? 0,
       options: options && { ...options, o: withoutPasswords(options.o ?? '') },

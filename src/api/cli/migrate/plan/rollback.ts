@@ -7,6 +7,7 @@ import { previousFor } from '../previous.ts'
 import { groupsOf, readSwarm, type Session, type Swarm, usesSlot } from '../swarm.ts'
 import { type Findings, makeFindings } from './findings.ts'
 import { takesJobs } from './hosts.ts'
+import { checkOriginals } from './originals.ts'
 import { runningNodesOf } from './services.ts'
 import { mayMatch } from './volumes.ts'
 
@@ -67,6 +68,7 @@ export async function planRollback(session: Session, names: readonly string[]): 
     steps.push('pause the nodes of the Swarm briefly, so that each slot returns to its own')
   if (changed.length > 0) steps.push(`start in Swarm: ${changed.map(({ spec }) => spec.Name).join(', ')}`)
   await checkTapmesh(session, plan, services)
+  await checkOriginals(session, changed.map(member => forSwarm(member, swarm)), swarm, findings)
   return { ...plan, nodes: plan.nodes.filter(takesJobs) }
 }
 

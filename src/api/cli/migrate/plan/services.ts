@@ -9,12 +9,13 @@ import type { Pinned, ServiceInput } from '../../../../cluster/services/spec/req
 import type { NodeView, ServiceCreate } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
 import { completedNotes, isRenumbered, withoutCompleted } from '../completed.ts'
-import { hasLocalData, networksOf, type SwarmSpec } from '../engine.ts'
+import { hasLocalData, isRunning, isWanted, networksOf, type SwarmService, type SwarmSpec } from '../engine.ts'
 import type { Member } from '../member.ts'
 import type { Port } from '../node/host.ts'
-import { outdatedTasks } from '../outdated.ts'
+import { hasTemplate, outdatedTasks } from '../outdated.ts'
 import { currentTasks, type MigrationRecord } from '../record.ts'
 import { networkNamed, type Swarm, usesSlot } from '../swarm.ts'
+import { failingSlot, stuckTask } from '../unsettled.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
 
@@ -69,7 +70,6 @@ export function planService(member: Member, { hosts, keepsCompleted, nodes, swar
   const { record, spec } = member
   const note = (text: string): number => findings.notes.push(`service ${spec.Name}: ${text}`)
   const refuse = (text: string): number => findings.problems.push(`service ${spec.Name}: ${text}`)
-  checkState(member, swarm, refuse)
   let parsed: ReturnType<typeof parseServiceSpec>
   try {
     parsed = parseServiceSpec(
@@ -86,6 +86,7 @@ export function planService(member: Member, { hosts, keepsCompleted, nodes, swar
   const running = runningNodesOf(member)
   const used = hosts.filter(host => running.includes(host.swarm.ID))
   const eligible = nodes.filter(node => mayRunOn({ request }, node))
+  checkState(member, swarm, eligible.length > 1, refuse)
   for (const warning of warnings) note(warning)
   if (input.dockerApi === undefined && input.mounts?.some(isDockerSocketMount) === true) {
     note(`its Docker socket will be that of tapmesh, and read-only without the service label ${DOCKER_API_LABEL}=full`)
@@ -94,7 +95,13 @@ export function planService(member: Member, { hosts, keepsCompleted, nodes, swar
     note(`it mounts Docker's volumes, which stop changing; mount the directory of \`tapmesh volume inspect\` instead`)
   }
   if (!keepsCompleted) findings.notes.push(...completedNotes(spec, record, 'tapmesh'))
-  if (input.restart.condition !== 'any' && record.idle !== undefined) note('its tasks that have failed run again')
+  if (record.idle !== undefined) {
+    note(
+      `it has slots that are pending or have failed, and tapmesh tries to start them${
+        hasLocalData(spec) ? '; one that has never run STARTS WITHOUT DATA' : ''
+      }`,
+    )
+  }
   if (input.ports.some(({ published }) => published === undefined))
     note('a host-mode port without a number gets a new one')
   const excluded = used.filter(({ node }) => !eligible.includes(node)).map(({ node }) => node.name)
@@ -123,8 +130,17 @@ export function creationOf({ keepsCompleted, record, request, spec }: PlannedSer
   )) }
 }
 
+/** An update that has replaced all tasks only watches them. */
+function isUpToDate(service: SwarmService, { tasks }: Swarm): boolean {
+  const wanted = tasks.filter(task => task.ServiceID === service.ID && isWanted(task))
+  return wanted.every(task => isRunning(task) && hasTemplate(task.Spec, service.Spec))
+    && outdatedTasks(service, wanted).length === 0
+}
+
 function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Member, swarm: Swarm,
-  refuse: (text: string) => void): void {
+  mayMove: boolean, refuse: (text: string) => void): void {
+  const stuck = stuckTask(service, swarm.tasks)
+  const failing = hasLocalData(spec) && mayMove ? failingSlot(service, swarm.tasks) : undefined
   if (record.phase === 'returning' || record.phase === 'restoring') {
     refuse(`its rollback was interrupted; finish it with \`tapmesh migrate --rollback ${spec.Name}\``)
   } else if (!isFresh) {
@@ -134,12 +150,22 @@ function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Memb
         record.phase !== 'moved' ? ''
           : `, or keep it in tapmesh with \`docker service rm ${spec.Name}\``
       }`)
-  } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')) {
-    refuse('Swarm is updating it; wait until that has finished')
+  } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')
+    && !isUpToDate(service, swarm)) {
+    refuse(`Swarm is updating it; wait until that has finished, or run \`docker service rollback ${spec.Name}\``)
   } else if (outdatedTasks(service, swarm.tasks).length > 0) {
     const cause = service.UpdateStatus?.State?.endsWith('paused') === true ? ', because Swarm has paused an update' : ''
     refuse(`running tasks differ from its specification${cause}, and neither system could start them again; run `
       + `\`docker service rollback ${spec.Name}\`, or update it to a version that works`)
+  } else if (stuck !== undefined) {
+    refuse(
+      `Swarm has shut down its task ${stuck.ID}, and still lists it as ${stuck.Status.State}; restart Docker on ${
+        swarm.nodes.find(({ ID }) => ID === stuck.NodeID)?.Description.Hostname ?? stuck.NodeID
+      }`,
+    )
+  } else if (failing !== undefined) {
+    refuse(`slot ${failing} keeps failing, and Swarm may start it on another node each time, away from its data; run `
+      + `\`docker service rollback ${spec.Name}\`, fix it and wait a minute, or scale it to 0`)
   } else if (isRenumbered(spec, record) && usesSlot(spec, swarm)) {
     refuse(
       'some of its slots have completed, and after a rollback, later ones would get their numbers; wait until all have '

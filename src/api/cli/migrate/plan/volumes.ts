@@ -14,6 +14,9 @@ import type { PairedHost } from './hosts.ts'
 import type { PlannedService } from './services.ts'
 import { mountsOn, slotsOn } from './slot-mounts.ts'
 
+/** Starts the mark of a copy that is made before the stop. */
+const UNUSED = 'unused-'
+
 /** A slot that mounts a volume, or would if it ran on that node. `mount` is as in tapmesh. */
 type Use = Readonly<{ service: PlannedService; slot: number; mount: TaskMount; isCurrent: boolean }>
 type Source = Readonly<{ host: PairedHost; volume: VolumeReport; uses: readonly Use[] }>
@@ -101,15 +104,22 @@ function planCopy(source: Source, slots: readonly string[], scope: VolumeScope,
   )
   const to = (active ?? uses[0])?.mount.source ?? name
   const own = report!.ownVolumes.find(one => one.name === to)
-  const isRequested = scope.requested.some(pattern => matches(pattern, name))
-  if (uses.length === 0 && !isRequested) {
-    if (own?.migration === undefined) notes.push(`${what}${size}: ${whyItStays(name, scope)}`)
-    else notes.push(`${what}${size}: an earlier migration has copied it, and it is not copied again`)
+  const patterns = scope.requested.filter(pattern => matches(pattern, name))
+  if (uses.length === 0 && (patterns.length === 0 || own !== undefined)) {
+    notes.push(
+      `${what}${size}: ${
+        own?.migration !== undefined
+          ? `an earlier migration has copied it${
+            own.migration.startsWith(UNUSED) && own.migration !== UNUSED + changedAt ? ', and IT HAS CHANGED SINCE' : ''
+          }`
+          : own !== undefined ? 'IT IS NOT COPIED, because tapmesh has another of that name' : whyItStays(name, scope)
+      }`,
+    )
     return null
   }
   const obstacle = obstacleOf(source, scope)
-  if (obstacle !== null && active === undefined && !isRequested) {
-    notes.push(`${what}${size}: no task of the moving services uses it, and it stays in Docker: ${obstacle}`)
+  if (obstacle !== null && active === undefined && !patterns.includes(name)) {
+    notes.push(`${what}${size}: IT IS NOT COPIED, and no task of the moving services uses it: ${obstacle}`)
     return null
   }
   if (obstacle !== null) problems.push(`${what}${size}: ${obstacle}`)
@@ -120,8 +130,8 @@ function planCopy(source: Source, slots: readonly string[], scope: VolumeScope,
   const step = own !== undefined ? `keep the copy of ${what}${size}`
     : options === undefined ? `copy ${what}${size}` : `create ${what}, for ${options.device}`
   // An unused volume may be used again before the next run, so its mark is its last change.
-  return { node: node.id, from: name, to, slots, bytes: bytes ?? 0, mark: after?.record.id ?? `unused-${changedAt}`,
-    after, step, isDone: own !== undefined, isMounted: options !== undefined, users: uses.map(use => use.service) }
+  return { node: node.id, from: name, to, slots, bytes: bytes ?? 0, mark: after?.record.id ?? UNUSED + changedAt, after,
+    step, isDone: own !== undefined, isMounted: options !== undefined, users: uses.map(use => use.service) }
 }
 
 function whyItStays(name: string, { swarm }: VolumeScope): string {

@@ -1,0 +1,28 @@
+// Finds tasks of a Swarm service that a migration could neither stop nor start again where their data is.
+import { compareText } from '../../../base/text.ts'
+import { graceMsOf, hasEnded, isRunning, isWanted, type SwarmService, type SwarmTask } from './engine.ts'
+import { REACTION_MS_MAX } from './wait.ts'
+
+/** A task that has run for this long has recovered. */
+const RECOVERED_MS = 60_000
+
+/** A task that Swarm has shut down long ago, and still lists as running. */
+export function stuckTask({ ID, Spec }: SwarmService, all: readonly SwarmTask[]): SwarmTask | undefined {
+  return all.find(task =>
+    task.ServiceID === ID && Boolean(task.NodeID) && !isWanted(task) && !hasEnded(task)
+    && Date.now() - Date.parse(task.UpdatedAt ?? '') > graceMsOf(Spec) + REACTION_MS_MAX
+  )
+}
+
+/** A slot whose tasks keep failing. Swarm chooses a node for each of them, so the last one may not have the data. */
+export function failingSlot({ ID, UpdateStatus }: SwarmService, all: readonly SwarmTask[]): number | undefined {
+  const failures = UpdateStatus?.State?.endsWith('paused') === true ? 1 : 2
+  const slots = Map.groupBy(all.filter(({ ServiceID, Slot }) => ServiceID === ID && Slot !== undefined),
+    ({ Slot }) => Slot)
+  return [...slots].find(([, own]) => {
+    const [last, ...earlier] = own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))
+    const recent = [last!, ...earlier].filter(task => task !== last || hasEnded(task)).slice(0, failures)
+    return isWanted(last!) && recent.length === failures && recent.every(({ Status }) => Status.State === 'failed')
+      && (!isRunning(last!) || Date.now() - Date.parse(last!.CreatedAt) < RECOVERED_MS)
+  })?.[0]
+}
