@@ -29,7 +29,7 @@ export async function restoreAll(session: Session, members: readonly Member[], p
       const { record, spec, swarm: { ID } } = member
       report(`Stopping ${spec.Name} in Swarm, because a task has failed; it starts again after the others`)
       started.delete(member)
-      await journal.write([entryOf(member)])
+      await journal.write([entryOf(member)], plan.active)
       await updateSwarmService(engine, ID, () => stoppedSpec(spec, record))
     }
   }
@@ -38,8 +38,8 @@ export async function restoreAll(session: Session, members: readonly Member[], p
       report(`Starting ${member.spec.Name} in Swarm`)
       if (round > 1) await waitUntilStopped(session, [member], plan.swarm)
       await restore(session, member, plan.swarm, gate)
-      await journal.write([[member.spec.Name, null]])
       started.add(member)
+      await journal.write([[member.spec.Name, null]], started.size < members.length ? plan.active : [])
       await stopStrays(round < ROUNDS_MAX)
     }
     const waitMs = members.some(mayNeedRepeat) ? lastingMs : 0
@@ -54,7 +54,6 @@ export async function restoreAll(session: Session, members: readonly Member[], p
       if (!(error instanceof ConflictError)) throw error
     })
   }
-  await gate.open()
   return members.flatMap(member => faultsOf(session, member, tasks, plan))
 }
 

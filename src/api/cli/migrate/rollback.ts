@@ -29,7 +29,8 @@ export async function rollBack(session: Session, plan: Rollback): Promise<string
   }
   if (stopped.length > 0) await waitUntilStopped(session, stopped, swarm)
   await advance(session, changed, 'restoring', false)
-  await journal.write(members.filter(member => !changed.includes(member)).map(({ spec }) => [spec.Name, null]), active)
+  await journal.write(members.filter(member => !changed.includes(member)).map(({ spec }) => [spec.Name, null]),
+    changed.length > 0 ? active : [])
 
   // The service at which a run was interrupted may have a task that must not get a node.
   const isBegun = ({ record, swarm: { Spec } }: Member): number =>
@@ -38,9 +39,7 @@ export async function rollBack(session: Session, plan: Rollback): Promise<string
     isBegun(b) - isBegun(a) || Number(hasLocalData(b.spec)) - Number(hasLocalData(a.spec))
   )
     .map(member => forSwarm(inPhase(member, 'restoring'), swarm))
-  const faults = await restoreAll(session, left, plan)
-  await journal.write([], [])
-  return faults
+  return restoreAll(session, left, plan)
 }
 
 async function removeFromTapmesh(session: Session, { members, nodes, removed }: Rollback): Promise<void> {

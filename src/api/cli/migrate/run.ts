@@ -10,6 +10,7 @@ import { moveGroup, prepare } from './move.ts'
 import type { Findings } from './plan/findings.ts'
 import { makePlan, type PlanOptions } from './plan/plan.ts'
 import { planRollback } from './plan/rollback.ts'
+import { Gate } from './restore.ts'
 import { rollBack } from './rollback.ts'
 import { retry, waitUntilRunning } from './start.ts'
 import type { Session, Systems } from './swarm.ts'
@@ -44,7 +45,10 @@ async function forgetAbandoned({ engine, journal }: Session): Promise<void> {
   if (unfinished.length === 0) return
   const specs = new Map((await engine.json<SwarmService[]>('/services')).map(({ Spec }) => [Spec.Name, Spec]))
   const abandoned = unfinished.filter(([name, entry]) => !specs.has(name) || isAbandoned(entry, specs.get(name)!))
-  if (abandoned.length > 0) await journal.write(abandoned.map(([name]) => [name, null]))
+  if (abandoned.length === 0) return
+  const isRestoring = unfinished.some(one => one[1].record.phase === 'restoring' && !abandoned.includes(one))
+  if (!isRestoring) await new Gate(engine, journal.paused).open()
+  await journal.write(abandoned.map(([name]) => [name, null]), isRestoring ? journal.paused : [])
 }
 
 async function goForward(session: Session, options: RunOptions): Promise<void> {
@@ -70,7 +74,7 @@ async function goBack(session: Session, options: RunOptions): Promise<void> {
   const faults = await advising(options, 'the services may be down; run the command again to continue, and until then '
     + 'activate no paused node of the Swarm', rollBack(session, plan))
   if (faults.length > 0) throw new ConflictError(`the services are back in Swarm, but ${faults.join('; ')}`)
-  session.report(`Running in Swarm: ${plan.members.map(({ spec }) => spec.Name).join(', ') || 'all services'}`)
+  session.report(`Running in Swarm: ${plan.members.map(({ spec }) => spec.Name).join(', ')}`)
 }
 
 /** Prints a plan. @returns whether to carry it out @throws ConflictError if it has problems, or the user declines */

@@ -253,3 +253,10 @@ test('a failed rollback that the user has finished with another version is not r
   t.is((await migrate({ rollback: true })).error, '')
   t.deepEqual([web.Spec, await client.configs()], [deployed, []])
 })
+
+test('a slot that waits for the node of a later one is refused if their numbers matter', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  swarm.addService('shards', { on: ['node1', 'node2'], container: volume('part-{{.Task.Slot}}') })
+  Object.assign(swarm.running('shards')[0], { NodeID: undefined, Status: { State: 'pending' } })
+  t.regex((await migrate()).output, /Problems:\n.*shards: .* its slot 1 waits for a node/)
+})

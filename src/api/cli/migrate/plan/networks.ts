@@ -74,10 +74,10 @@ function compare(network: SwarmNetwork, own: NetworkView, remarks: string[]): st
   if (!isSame) return `tapmesh already has one with other options; run \`tapmesh network rm ${own.name}\``
   const subnet = subnetOf(network) ?? own.subnet
   if (String(Prefix.tryParse(subnet)) === own.subnet) return null
-  const fix = own.ingress ? `tapmesh network create --ingress --replace --subnet ${subnet} ingress`
-    : `tapmesh network rm ${own.name}`
-  remarks.push(`tapmesh already has it with the subnet ${own.subnet}, whose addresses tasks cannot reach outside the `
-    + `cluster; to get ${subnet}, run \`${fix}\` first`)
+  remarks.push(`tapmesh already has it, with the subnet ${own.subnet} instead of ${subnet}${
+    !own.ingress ? ''
+      : `; if your LAN uses that, run \`tapmesh network create --ingress --replace --subnet ${subnet} ingress\``
+  }`)
   return null
 }
 

@@ -48,7 +48,7 @@ export async function planRollback(session: Session, names: readonly string[]): 
     )
   const recorded = groupsOf(swarm, [...names, ...begun]).flat()
     .flatMap(service => recordedMember(service, swarm, journal, services.map(({ name }) => name)) ?? [])
-  if (recorded.length + journal.paused.length === 0) return null
+  if (recorded.length === 0) return null
   const members: Member[] = []
   for (const member of recorded) members.push(await withCompleted(session, member, services))
   const started = members.filter(mayRunInTapmesh).map(({ spec }) => spec.Name)
@@ -64,7 +64,7 @@ export async function planRollback(session: Session, names: readonly string[]): 
   const plan = { ...findings, members, removed, swarm, active, nodes: started.length === 0 ? [] : await client.nodes() }
   const changed = members.filter(({ record }) => record.isUntouched !== true)
   for (const member of changed) planMember(member, plan)
-  if (changed.length + journal.paused.length > 0)
+  if (changed.length > 0)
     steps.push('pause the nodes of the Swarm briefly, so that each slot returns to its own')
   if (changed.length > 0) steps.push(`start in Swarm: ${changed.map(({ spec }) => spec.Name).join(', ')}`)
   await checkTapmesh(session, plan, services)

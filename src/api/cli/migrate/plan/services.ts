@@ -137,8 +137,14 @@ function isUpToDate(service: SwarmService, { tasks }: Swarm): boolean {
     && outdatedTasks(service, wanted).length === 0
 }
 
-function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Member, swarm: Swarm,
-  mayMove: boolean, refuse: (text: string) => void): void {
+function checkState(member: Member, swarm: Swarm, mayMove: boolean, refuse: (text: string) => void): void {
+  const { isFresh, isRestarted, record, spec, swarm: service } = member
+  const waitingSlot = record.idle?.find(slot =>
+    runningSlotsOf(member).some(later => Number(later) > Number(slot))
+    && swarm.tasks.some(task =>
+      task.ServiceID === service.ID && String(task.Slot) === slot && isWanted(task) && !task.NodeID
+    )
+  )
   const stuck = stuckTask(service, swarm.tasks)
   const failing = hasLocalData(spec) && mayMove ? failingSlot(service, swarm.tasks) : undefined
   if (record.phase === 'returning' || record.phase === 'restoring') {
@@ -170,6 +176,11 @@ function checkState({ isFresh, isRestarted, record, spec, swarm: service }: Memb
     refuse(
       'some of its slots have completed, and after a rollback, later ones would get their numbers; wait until all have '
         + `completed, or run them again with \`docker service update --force ${spec.Name}\``,
+    )
+  } else if (usesSlot(spec, swarm) && hasLocalData(spec) && waitingSlot !== undefined) {
+    refuse(
+      `it uses {{.Task.Slot}}, and its slot ${waitingSlot} waits for a node, so after a rollback it would take that of a `
+        + 'later slot; make room for it in Swarm first, for example with another node',
     )
   } else if (usesSlot(spec, swarm)) {
     const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])

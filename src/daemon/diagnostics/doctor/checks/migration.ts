@@ -51,9 +51,8 @@ export function migrationProblems({ paused, services }: StoredJournal, own: read
       text: `the migration of ${moving.join(', ')} has not finished, so they may be down in both systems`,
       mend: `tapmesh migrate ${moving.join(' ')}   # unless it is still running; --rollback returns them to Swarm`,
     }],
-    ...returning.length + paused.length === 0 ? [] : [{
-      text:
-        `the rollback of ${returning.join(', ') || 'services'} has not finished, so they may be down in both systems`
+    ...returning.length === 0 ? [] : [{
+      text: `the rollback of ${returning.join(', ')} has not finished, so they may be down in both systems`
         + (paused.length === 0 ? '' : ', and nodes of the Swarm may be paused'),
       mend: `tapmesh migrate --rollback ${
         returning.join(' ')
