@@ -3,7 +3,7 @@
 // Swarm knows nothing of volumes, and has no option to place a slot. So the service gains its replicas a few at a time, while
 // all other nodes are paused. Every step can be repeated after an interruption.
 import { isDeepStrictEqual } from 'node:util'
-import { ApiError, ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
+import { ApiError, ConflictError, messageOf, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { type Engine, graceMsOf, hasEnded, hasLocalData, isWanted, networksOf, type SwarmNode, type SwarmPort,
   type SwarmService, type SwarmSpec, type SwarmTask, tasksOf, updateObject } from './engine.ts'
 import type { Member } from './member.ts'
@@ -42,6 +42,9 @@ export class Gate {
         this.#isOpen.set(id, undefined)
         await updateObject<SwarmNode>(this.#engine, `/nodes/${id}`,
           ({ Spec }) => [Availability, 'drain'].includes(Spec.Availability) ? null : { ...Spec, Availability })
+          .catch((error: unknown) => {
+            if (!(error instanceof NotFoundError)) throw error
+          })
         this.#isOpen.set(id, isOpen)
       }
     }
