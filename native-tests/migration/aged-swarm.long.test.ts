@@ -25,6 +25,13 @@ type States = Map<string, SwarmState>
 
 const problemsOf = (plan: string): string[] => plan.split(/^Problems:$/m)[1]?.match(/(?<=^ {2})\S.*/gm) ?? []
 
+/** Two replicas always find a node. Swarm would keep the numbers of the running slots if it removed only the others. */
+async function restartWithTwoReplicas(name: string): Promise<void> {
+  await aged.docker('service', 'scale', '--detach', `${name}=0`)
+  await aged.settled()
+  await aged.docker('service', 'scale', '--detach', `${name}=2`)
+}
+
 /** Does what a problem advises. Any other problem fails the test, because these histories give no reason for it. */
 async function fix(problem: string): Promise<void> {
   const name = /^service (\S+):/.exec(problem)?.[1]
@@ -34,6 +41,7 @@ async function fix(problem: string): Promise<void> {
   if (program === 'tapmesh') await lab.tapmesh('node1', ...words.split(' '))
   else if (program === 'docker') await aged.docker(...words.split(' '), '--detach')
   else if (replicas !== undefined) await aged.docker('service', 'scale', '--detach', `${name}=${replicas}`)
+  else if (problem.includes('make room for it')) await restartWithTwoReplicas(name!)
   else throw new Error(`unexpected problem: ${problem}`)
 }
 
