@@ -60,7 +60,10 @@ export function askEngine<T>(lab: Lab, node: string, path: string): Promise<T> {
 export const isJob = ({ Mode }: Spec): boolean => (Mode.Replicated ?? Mode.Global) === undefined
 const isBroken = (environment: readonly string[]): boolean => environment.includes('BROKEN=1')
 const byKey = (a: Slot, b: Slot): number => a.key.localeCompare(b.key, 'en', { numeric: true })
-const ENDED = ['complete', 'shutdown', 'failed', 'rejected']
+/** A global task that waits for its host-mode port stays pending after Swarm has withdrawn it. */
+const WITHOUT_PROCESS = ['pending', 'complete', 'shutdown', 'failed', 'rejected']
+/** Swarm waits a minute for such a task to stop, before it starts the next. */
+const SETTLE_MS_MAX = 60_000 + DEADLINE_MS
 
 class Unsettled extends Error {}
 
@@ -72,7 +75,7 @@ async function untilSettled<T>(system: string, look: () => Promise<T>): Promise<
       if (!(error instanceof Unsettled)) throw error
       reason = error.message
       return null
-    })).catch((error: Error) => {
+    }), SETTLE_MS_MAX).catch((error: Error) => {
       throw new Error(`${error.message}: ${reason}`, { cause: error })
     })
 }
@@ -94,7 +97,8 @@ export function settledSwarm(lab: Lab, evidence: Evidence): Promise<Map<string, 
     for (const { DesiredState, ID, NodeID, ServiceID, Status } of tasks) {
       const isUnwanted = ['shutdown', 'remove'].includes(DesiredState) || !active.some(node => node.ID === NodeID)
         || !services.some(service => service.ID === ServiceID)
-      if (NodeID && isUnwanted && !ENDED.includes(Status.State)) throw new Unsettled(`task ${ID} has not stopped`)
+      if (NodeID && isUnwanted && !WITHOUT_PROCESS.includes(Status.State))
+        throw new Unsettled(`task ${ID} has not stopped`)
     }
     const states = services.map(service => {
       const own = tasks.filter(task => task.ServiceID === service.ID && task.DesiredState !== 'remove')
