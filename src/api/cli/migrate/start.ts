@@ -115,6 +115,7 @@ export async function reportMovedSlots({ client, report }: Session, service: Pla
   for (const { name, node, slot, state } of lastTasks(await client.serviceTasks(service.spec.Name))) {
     const before = hosts.find(host => host.node.id === origins[slot]?.node)?.node
     if (state !== 'running' || before === undefined || before.id === node?.id) continue
+    if (service.record.idle?.includes(slot) && !hasLocalData(service.spec)) continue
     report(`Warning: ${name} ran on ${before.name} in Swarm, and runs on ${node?.name} in tapmesh`)
   }
 }
