@@ -9,6 +9,7 @@ import { compareText } from '../../../base/text.ts'
 import { migrationPhase } from '../../../cluster/services/migration-journal.ts'
 import { type Engine, hasEnded, isRunning, isWanted, type SwarmPort, type SwarmService, type SwarmSpec, type SwarmTask,
   updateObject } from './engine.ts'
+import { failingSlots } from './unsettled.ts'
 
 /** On a Swarm service, its record. On a tapmesh volume, the ID of the migration that copied it. */
 export const MIGRATION_LABEL = 'tapmesh.migration'
@@ -105,8 +106,11 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
   const nodes = Array.from({ length: Spec.Mode.Replicated?.Replicas ?? tasks.length },
     (_, n) => tasks[n]?.NodeID ?? null)
   const completed = completedSlots(service, all)
+  // A task that keeps failing also runs for a moment.
+  const failing = failingSlots(service, all)
+  const isUp = (task: SwarmTask): boolean => isRunning(task) && !failing.includes(task.Slot!)
   const idle = nodes.flatMap((node, n) =>
-    tasks[n] !== undefined && isRunning(tasks[n]) ? []
+    tasks[n] !== undefined && isUp(tasks[n]) ? []
       : Spec.Mode.Global ? node ?? [] : String(n + 1)
   ).filter(slot => !completed.includes(slot))
   const isOver = all.every(task => task.ServiceID !== service.ID || (hasEnded(task) && !isWanted(task)))
@@ -115,7 +119,7 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
     id,
     phase: 'stopped',
     nodes,
-    running: tasks.filter(isRunning).length,
+    running: tasks.filter(isUp).length,
     completed,
     ...idle.length > 0 && { idle },
     ...isOver && ports.length === 0 && { isUntouched: true },

@@ -16,6 +16,8 @@ import { START_MS_MAX, waitFor } from './wait.ts'
 
 /** With the pauses between them, they give a database about two minutes. */
 const ROUNDS_MAX = 20
+/** For a service that has used up its attempts. */
+const ATTEMPT_ROUNDS_MAX = 3
 
 /** @param members in the order of their start @returns for each that does not run as it did, what is wrong */
 export async function restoreAll(session: Session, members: readonly Member[], plan: Rollback): Promise<string[]> {
@@ -23,9 +25,9 @@ export async function restoreAll(session: Session, members: readonly Member[], p
   const gate = new Gate(engine, plan.active)
   const started = new Set<Member>()
   let tasks: SwarmTask[] = []
-  const stopStrays = async (mayRepeat: boolean): Promise<void> => {
+  const stopStrays = async (round: number): Promise<void> => {
     tasks = started.size === 0 ? [] : await tasksOf(engine, [...started].map(({ swarm }) => swarm.ID))
-    for (const member of [...started].filter(one => mayRepeat && needsRepeat(one, tasks, plan))) {
+    for (const member of [...started].filter(one => needsRepeat(one, tasks, plan, round))) {
       const { record, spec, swarm: { ID } } = member
       report(`Stopping ${spec.Name} in Swarm, because a task has failed; it starts again after the others`)
       started.delete(member)
@@ -40,12 +42,12 @@ export async function restoreAll(session: Session, members: readonly Member[], p
       await restore(session, member, plan.swarm, gate)
       started.add(member)
       await journal.write([[member.spec.Name, null]], started.size < members.length ? plan.active : [])
-      await stopStrays(round < ROUNDS_MAX)
+      await stopStrays(round)
     }
     const waitMs = members.some(mayNeedRepeat) ? lastingMs : 0
     let sinceMs = performance.now()
     await waitFor(async () => {
-      await stopStrays(round < ROUNDS_MAX)
+      await stopStrays(round)
       const isStarting = started.size === members.length
         && members.some(member => countOf(member, tasks) < wantedOf(member, plan) && !hasGivenUp(member, tasks))
       if (isStarting) sinceMs = performance.now()
@@ -66,9 +68,10 @@ function mayNeedRepeat({ record, spec }: Member): boolean {
     && (hasLocalData(spec) || Boolean(MaxAttempts))
 }
 
-function needsRepeat(member: Member, tasks: readonly SwarmTask[], plan: Rollback): boolean {
-  return mayNeedRepeat(member) && completedSlots(asRestored(member), tasks).length === 0
-    && (hasGivenUp(member, tasks) || (hasLocalData(member.spec) && straysOf(member, tasks, plan).length > 0))
+function needsRepeat(member: Member, tasks: readonly SwarmTask[], plan: Rollback, round: number): boolean {
+  return round < ROUNDS_MAX && mayNeedRepeat(member) && completedSlots(asRestored(member), tasks).length === 0
+    && ((round < ATTEMPT_ROUNDS_MAX && hasGivenUp(member, tasks))
+      || (hasLocalData(member.spec) && straysOf(member, tasks, plan).length > 0))
 }
 
 /** The tasks of slots that ran on another node, which could take them. */

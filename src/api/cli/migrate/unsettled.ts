@@ -14,15 +14,15 @@ export function stuckTask({ ID, Spec }: SwarmService, all: readonly SwarmTask[])
   )
 }
 
-/** A slot whose tasks keep failing. Swarm chooses a node for each of them, so the last one may not have the data. */
-export function failingSlot({ ID, UpdateStatus }: SwarmService, all: readonly SwarmTask[]): number | undefined {
+/** The slots whose tasks keep failing. Swarm chooses a node for each of them, so the last one may not have the data. */
+export function failingSlots({ ID, UpdateStatus }: SwarmService, all: readonly SwarmTask[]): number[] {
   const failures = UpdateStatus?.State?.endsWith('paused') === true ? 1 : 2
   const slots = Map.groupBy(all.filter(({ ServiceID, Slot }) => ServiceID === ID && Slot !== undefined),
     ({ Slot }) => Slot)
-  return [...slots].find(([, own]) => {
+  return [...slots].filter(([, own]) => {
     const [last, ...earlier] = own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))
     const recent = [last!, ...earlier].filter(task => task !== last || hasEnded(task)).slice(0, failures)
     return isWanted(last!) && recent.length === failures && recent.every(({ Status }) => Status.State === 'failed')
       && (!isRunning(last!) || Date.now() - Date.parse(last!.CreatedAt) < RECOVERED_MS)
-  })?.[0]
+  }).map(([slot]) => slot!)
 }

@@ -240,6 +240,9 @@ test('a task that waits does not block the stop, but one that is stuck or keeps 
   t.regex((await migrate()).output,
     /Problems:\n.*looping: slot 1 keeps failing.*\n.*stuck: Swarm has shut down its task old/)
   t.is((await migrate({ names: ['agent', 'once'] })).error, '')
+  swarm.services.at(-1).Spec.TaskTemplate.ContainerSpec.Mounts = []
+  t.regex((await migrate({ names: ['looping'], dryRun: true })).output,
+    /looping: it has slots that are pending or have failed/)
   t.like(await client.serviceTasks('once'), [{ id: '', state: 'complete' }])
 })
 

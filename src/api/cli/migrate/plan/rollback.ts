@@ -64,6 +64,11 @@ export async function planRollback(session: Session, names: readonly string[]): 
   const plan = { ...findings, members, removed, swarm, active, nodes: started.length === 0 ? [] : await client.nodes() }
   const changed = members.filter(({ record }) => record.isUntouched !== true)
   for (const member of changed) planMember(member, plan)
+  for (const { spec } of members.filter(({ record }) => record.isUntouched === true && record.idle !== undefined)) {
+    notes.push(
+      `service ${spec.Name}: it had no task in Swarm, and gets none; \`docker service update --force\` starts it`,
+    )
+  }
   if (changed.length > 0)
     steps.push('pause the nodes of the Swarm briefly, so that each slot returns to its own')
   if (changed.length > 0) steps.push(`start in Swarm: ${changed.map(({ spec }) => spec.Name).join(', ')}`)
@@ -77,8 +82,10 @@ function planMember(member: Member, { active, notes, problems, steps, swarm }: R
   const what = `service ${spec.Name}`
   if (isRestarted && record.phase !== 'restoring') {
     steps.push(`stop in Swarm, where it was started again: ${spec.Name}`)
-    notes.push(`${what}: it keeps the version and the data that it has in Swarm now, and gets its former replicas, `
-      + 'constraints and ports')
+    notes.push(
+      `${what}: it keeps the version that it has in Swarm now, and gets its former nodes, replicas, constraints and `
+        + 'ports; what it has written on other nodes stays there',
+    )
   }
   const left = forSwarm(member, swarm)
   const completed = record.completed?.filter(slot =>

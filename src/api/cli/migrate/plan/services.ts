@@ -15,7 +15,7 @@ import type { Port } from '../node/host.ts'
 import { hasTemplate, outdatedTasks } from '../outdated.ts'
 import { currentTasks, type MigrationRecord } from '../record.ts'
 import { networkNamed, type Swarm, usesSlot } from '../swarm.ts'
-import { failingSlot, stuckTask } from '../unsettled.ts'
+import { failingSlots, stuckTask } from '../unsettled.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
 
@@ -146,7 +146,7 @@ function checkState(member: Member, swarm: Swarm, mayMove: boolean, refuse: (tex
     )
   )
   const stuck = stuckTask(service, swarm.tasks)
-  const failing = hasLocalData(spec) && mayMove ? failingSlot(service, swarm.tasks) : undefined
+  const failing = hasLocalData(spec) && mayMove ? failingSlots(service, swarm.tasks)[0] : undefined
   if (record.phase === 'returning' || record.phase === 'restoring') {
     refuse(`its rollback was interrupted; finish it with \`tapmesh migrate --rollback ${spec.Name}\``)
   } else if (!isFresh) {
