@@ -194,6 +194,19 @@ test('one dead member is called, again and again', t => {
   t.true(count > 3500 && count <= 3600, `${count} calls in an hour`)
 })
 
+test('a seed that has left is called as promptly as a dead member, and other members that have left are not', t => {
+  const bench = new Bench([['a', 2, 5], ['seed', 8, 5], ['x', 9, 5]])
+  bench.step({ type: 'join', seeds: [at(8)] })
+  for (const call of calls(bench)) answer(bench, call, [])
+  bench.hear(at(8), dead('seed', 5, 'seed'))
+  bench.hear(at(9), dead('x', 5, 'x'))
+  t.deepEqual([bench.state('seed'), bench.state('x')], ['left', 'left'])
+  bench.runFor(20_000, true)
+  const hosts = calls(bench).map(({ to }) => to.host)
+  t.true(hosts.filter(host => host === at(8).host).length >= 5)
+  t.false(hosts.includes(at(9).host))
+})
+
 test('in a large cluster all members together call the dead, not each of them', t => {
   const members = Array.from({ length: 20 }, (_, i): [string, number, number] =>
     [`m${i}`, i + 2, 1])
