@@ -1,23 +1,9 @@
 // The standard names of counters that were released under other ones. JSON and metrics have both names; text has only
 // the standard one. Drop reasons and `refused.*` are not listed: programs add those up, and would count them twice.
+import { PACKET_COUNTER_NAMES } from '../../../path/counter-names.ts'
 
 const STANDARD_NAMES: ReadonlyMap<string, string> = new Map([
-  ['octets.tap_in', 'bytes.tap_in'],
-  ['octets.tap_out', 'bytes.tap_out'],
-  ['octets.underlay_in', 'bytes.underlay_in'],
-  ['octets.underlay_out', 'bytes.underlay_out'],
-  ['arp.answered', 'arp.replies'],
-  ['ndp.answered', 'ndp.replies'],
-  ['tcp.acks_folded', 'tcp.acks_coalesced'],
-  ['tcp.fins_folded', 'tcp.fins_coalesced'],
-  ['trains.refused', 'udp_gso.rejected'],
-  ['records.sealed', 'crypto.encrypted'],
-  ['records.opened', 'crypto.decrypted'],
-  ['records.pieces_joined', 'crypto.reassembled'],
-  ['fdb.unheard', 'fdb.updates_missed'],
-  ['flows.made', 'flows.created'],
-  ['flows.unserved', 'flows.backend_removed'],
-  ['plane.breaths', 'plane.polls'],
+  ...PACKET_COUNTER_NAMES,
   ['dns.own', 'dns.local'],
   ['dns.own_nxdomain', 'dns.local_nxdomain'],
   ['dns.upstream_strange', 'dns.upstream_mismatched'],

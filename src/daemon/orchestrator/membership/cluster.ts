@@ -39,7 +39,7 @@ import { sizeAdvice } from './partition-advice.ts'
 import type { Reconnection } from './reconnection.ts'
 import { ROLE_WAIT_MS } from './role-decisions.ts'
 import { nodeViews, specFields } from './show.ts'
-import type { TunnelFault } from './tunnel-words.ts'
+import type { TunnelFault } from '../../../overlay/tunnel-faults.ts'
 import type {
   ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
   NodeRole, NodeView, PeerView, PingView, SettingsChange, SettingsView, TableRowView, TableView, TokenView,

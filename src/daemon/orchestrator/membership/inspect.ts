@@ -8,7 +8,7 @@ import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { WAITS_FOR } from '../../store/replica/state.ts'
 import type { ClusterLife } from './life.ts'
 import { isPresent } from './show.ts'
-import { tunnelSentence } from './tunnel-words.ts'
+import { tunnelSentence } from '../../../overlay/tunnel-faults.ts'
 import type { ClusterView, TableRowView, TableView } from './views.ts'
 
 const LOST_VOTES = 'this manager has lost its votes, and waits for a majority of the others to admit it again'

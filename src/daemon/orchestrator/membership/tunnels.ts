@@ -1,23 +1,22 @@
 // Monitors whether the tunnels to the other nodes are open in both directions. Probes travel through them as frames do,
 // and their results are reported by gossip. It logs when a tunnel closes, and when it opens again.
-import { randomInt } from 'node:crypto'
-import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Loop } from '../../../base/loop.ts'
-import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { WatchedMap } from '../../../base/watched-map.ts'
 import { type NatPeer, PrivatePaths } from '../../../cluster/path-probing/private-paths.ts'
-import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tunnel-message.ts'
-import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
+import { decodeTunnel } from '../../../cluster/path-probing/tunnel-message.ts'
+import type { TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
 import type { ClusterNode } from '../../../overlay/gossip.ts'
 import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import { sourceFor } from '../../network/dataplane/families.ts'
-import type { HeardProbes, ProbesToSend } from '../../../overlay/workers/packet-worker.ts'
+import {
+  isTunnelClosed, type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence,
+} from '../../../overlay/tunnel-faults.ts'
+import { type ProbeEffect, type ProbeShape, TunnelProber } from '../../../overlay/tunnel-prober.ts'
 import type { TrafficRow } from '../../../overlay/workers/traffic.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
 import { BaseRoundTrips } from './base-round-trips.ts'
 import type { ClusterHost } from './host.ts'
-import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from './tunnel-words.ts'
 import { Unanswered } from './unanswered.ts'
 import type { PeerView, TriedDatagrams } from './views.ts'
 
@@ -27,8 +26,6 @@ const FRESH_MS = 1000
 const LOOK_MS_MAX = 2500
 /** How often to check for peers that receive frames but send none, and to update the round trips of queueing. */
 const TRAFFIC_MS = 5000
-/** For this long after a flood of apparent probes, a missing probe proves nothing. */
-const FLOODED_MS = 5000
 /** How long test datagrams have to arrive. */
 const ARRIVE_MS = 200
 
@@ -43,7 +40,7 @@ export class ClusterTunnels {
   readonly #node: ClusterNode
   readonly #name: string
   readonly #probe: TunnelProbe
-  readonly #alarm: Alarm
+  readonly #prober: TunnelProber
   readonly #closed: WatchedMap<true>
   /** The other nodes by name, and the address from which they have been probed. */
   #ends = new Map<string, TunnelEnd>()
@@ -52,9 +49,6 @@ export class ClusterTunnels {
   /** Faults that were logged, by name of the other node. */
   readonly #told = new Map<string, string>()
   readonly #waiting = new Set<Waiting>()
-  #floodedMs = -Infinity
-  /** Selects the source port, so that all are used in turn. */
-  #flow = 0
   #isClosed = false
   readonly #unanswered = new Unanswered()
   readonly #roundTrips = new BaseRoundTrips()
@@ -65,9 +59,11 @@ export class ClusterTunnels {
     this.#closed = closed
     this.#host = host
     this.#node = node
-    this.#alarm = makeAlarm(host.clock)
     this.#name = name
-    this.#probe = new TunnelProbe({ name, epoch: () => node.epoch, random: makeRandom(randomInt(2 ** 32)) })
+    this.#prober = new TunnelProber({ name, node, clock: host.clock, tunnel: () => host.plane.tunnel,
+      onProbe: probe => this.#sendProbe(probe), onArrival: effects => this.#arrived(effects),
+      onStep: changed => this.#stepped(changed) })
+    this.#probe = this.#prober.probe
   }
 
   get counts(): Record<string, number> {
@@ -75,7 +71,7 @@ export class ClusterTunnels {
   }
 
   start(): void {
-    this.#host.plane.tunnel.hearProbes(heard => this.#arrived(heard))
+    this.#prober.start()
     this.#looks = this.#host.loops.add({ what: 'watch the traffic of the tunnels', everyMs: TRAFFIC_MS }, () => {
       const traffic = this.#host.plane.tunnel.traffic.rows()
       this.#lookAtSilent(traffic)
@@ -100,12 +96,12 @@ export class ClusterTunnels {
     this.#publishPaths()
     this.#ends = new Map(ends.map(end => [end.name, end]))
     for (const name of this.#told.keys()) if (!this.#ends.has(name)) this.#told.delete(name)
-    this.#do(this.#probe.setPeers(this.#nowMs, [...this.#ends.keys()]))
+    this.#prober.run(this.#probe.setPeers(this.#nowMs, [...this.#ends.keys()]))
     for (const end of ends) {
       const old = before.get(end.name)
       if (old === undefined) continue
       if (hasMoved || old.address !== end.address || old.local !== end.local || switched.includes(end.name)) {
-        this.#do(this.#probe.moved(this.#nowMs, end.name))
+        this.#prober.run(this.#probe.moved(this.#nowMs, end.name))
       }
     }
     for (const name of new Set([...before.keys(), ...this.#ends.keys()])) this.#publishClosed(name)
@@ -122,7 +118,7 @@ export class ClusterTunnels {
     if (message?.kind !== 'word' || from === null) return
     if (message.heardEpoch === this.#node.epoch) this.#paths.confirmed(from, message.heardNumber)
     this.#publishPaths()
-    this.#do(this.#probe.spoken(this.#nowMs, from, message))
+    this.#prober.run(this.#probe.spoken(this.#nowMs, from, message))
     this.#publishClosed(from) // after a move, a report with the same source address counts again
   }
 
@@ -149,7 +145,7 @@ export class ClusterTunnels {
     const found = Promise.withResolvers<void>()
     const waiting = { sinceMs, name, done: found.resolve }
     this.#waiting.add(waiting)
-    this.#do(this.#probe.look(this.#nowMs, sinceMs, name))
+    this.#prober.run(this.#probe.look(this.#nowMs, sinceMs, name))
     await settlesWithin(found.promise, LOOK_MS_MAX, this.#host.clock)
     this.#waiting.delete(waiting)
   }
@@ -170,7 +166,7 @@ export class ClusterTunnels {
     const answered = Promise.withResolvers<void>()
     const stopAsking = this.#host.clock.every(ARRIVE_MS, () => {
       if (this.#probe.answered(name) >= last) answered.resolve()
-      else this.#do([{ type: 'turn', to: name, purpose: 'question', about: last }])
+      else this.#prober.run([{ type: 'turn', to: name, purpose: 'question', about: last }])
     })
     const isAnswered = await settlesWithin(answered.promise, LOOK_MS_MAX, this.#host.clock)
     stopAsking()
@@ -179,16 +175,15 @@ export class ClusterTunnels {
 
   close(): void {
     this.#isClosed = true
-    this.#alarm.clear()
     this.#looks?.stop()
-    this.#host.plane.tunnel.hearProbes(() => {})
+    this.#prober.close()
   }
 
   /** Probe the tunnels to nodes that are sent frames and send none. */
   #lookAtSilent(traffic: readonly TrafficRow[]): void {
     for (const address of this.#unanswered.look(traffic)) {
       const name = [...this.#ends.values()].find(end => end.address === address)?.name
-      if (name !== undefined) this.#do(this.#probe.look(this.#nowMs, this.#nowMs - FRESH_MS, name))
+      if (name !== undefined) this.#prober.run(this.#probe.look(this.#nowMs, this.#nowMs - FRESH_MS, name))
     }
   }
 
@@ -214,23 +209,12 @@ export class ClusterTunnels {
     return { name: this.#name, address, local, port: config.underlay.port, meshPort: config.mesh.port }
   }
 
-  /** Handles probes from the tunnel. An unknown sender cannot encrypt them, and gets no response. */
-  #arrived({ isFull, probes }: HeardProbes): void {
-    if (isFull) this.#floodedMs = this.#nowMs
-    const opened = probes.flatMap(({ content, source }): { sign: TunnelSign; source: string }[] => {
-      const octets = this.#node.mesh.unseal(content)
-      const sign = octets === null ? null : decodeTunnel(octets)
-      if (sign?.kind === 'probe') return [{ sign, source: vtepText(source) }]
-      this.#probe.counts.refused += 1
-      return []
-    })
-    const effects = this.#probe.arrived(this.#nowMs, opened)
+  #arrived(effects: readonly TunnelEffect[]): void {
     for (const effect of effects) {
       if (effect.type !== 'change' || effect.direction !== 'in' || effect.way === 'unknown') continue
       this.#paths.heard(effect.name, this.#probe.view(effect.name)!.heardFrom)
     }
     this.#publishPaths() // before the confirmation, after which the peer sends frames from there
-    this.#do(effects)
   }
 
   #publishPaths(): void {
@@ -240,29 +224,20 @@ export class ClusterTunnels {
     if (this.#host.plane.publisher.publishPrivatePeers(peers)) this.onSwitch()
   }
 
-  /** A closed tunnel stays so while its node is too slow to respond to probes. */
   #publishClosed(name: string): void {
-    const view = this.#probe.view(name)
-    const isClosed = this.faults(name).length > 0 || (this.#closed.has(name) && [view?.in, view?.out].includes('unknown'))
+    const isClosed = isTunnelClosed(this.faults(name), this.#probe.view(name), this.#closed.has(name))
     if (isClosed !== this.#closed.has(name)) this.#closed.put(name, isClosed || undefined)
   }
 
-  #do(effects: readonly TunnelEffect[]): void {
-    if (this.#isClosed) return
-    for (const effect of effects) {
-      if (effect.type === 'probe') this.#sendProbe(effect)
-      else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
-      else if (effect.type === 'turn') void this.#takeTurn(effect)
-    }
-    for (const effect of effects) if (effect.type === 'change') this.#tell(effect.name)
-    for (const effect of effects) if (effect.type === 'change') this.#publishClosed(effect.name)
+  #stepped(changed: readonly string[]): void {
+    for (const name of changed) this.#tell(name)
+    for (const name of changed) this.#publishClosed(name)
     for (const waiting of this.#waiting) {
       if (this.#probe.isFound(waiting.sinceMs, waiting.name)) waiting.done()
     }
-    this.#alarm.set(this.#probe.nextMs() - this.#nowMs, () => this.#do(this.#probe.tick(this.#nowMs)))
   }
 
-  #sendProbe(probe: Extract<TunnelEffect, { type: 'probe' }>): void {
+  #sendProbe(probe: ProbeEffect): void {
     const { to } = probe
     const both = this.#probe.view(to)?.out === 'closed' ? this.#paths.bothOf(to) : undefined
     for (const [n, target] of (both ?? [this.#paths.targetOf(to)]).entries()) {
@@ -273,24 +248,9 @@ export class ClusterTunnels {
     }
   }
 
-  #send(to: string, contents: readonly Uint8Array[], how: Partial<Pick<ProbesToSend, 'sizeOctets' | 'isTrain'>>,
-    target = this.#paths.targetOf(to)): void {
+  #send(to: string, contents: readonly Uint8Array[], shape: ProbeShape, target = this.#paths.targetOf(to)): void {
     const end = this.#ends.get(to)
-    if (end === undefined) return
-    this.#flow = this.#flow + 1 & 0xff // higher bits would select a bulk socket
-    const address = vtepNumber(target ?? end.address)
-    this.#host.plane.tunnel.datapath.sendProbes({ address, port: end.port, flow: this.#flow,
-      contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })
-  }
-
-  async #takeTurn({ about, purpose, to }: Extract<TunnelEffect, { type: 'turn' }>): Promise<void> {
-    try {
-      await this.#host.plane.tunnel.datapath.alive()
-    } catch {
-      return // nothing can be concluded if a worker is this slow
-    }
-    if (purpose === 'answer' && this.#nowMs - this.#floodedMs < FLOODED_MS) return
-    this.#do(this.#probe.say(this.#nowMs, to, purpose, about))
+    if (end !== undefined) this.#prober.send(target ?? end.address, end.port, contents, shape)
   }
 
   #tell(name: string): void {

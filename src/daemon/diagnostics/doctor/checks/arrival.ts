@@ -10,7 +10,7 @@ import { sourceFor } from '../../../network/dataplane/families.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../firewall/filters.ts'
 import { fromNodes } from '../../firewall/needs.ts'
 import { tunnelPeers } from '../../firewall/node-sources.ts'
-import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.ts'
+import type { TunnelFault } from '../../../../overlay/tunnel-faults.ts'
 import { type Check, currentAddress, described, type DoctorParts, findingsOf } from '../check.ts'
 
 const NAME = 'arrival'

@@ -1,5 +1,5 @@
 // Paths between nodes that no frame gets through, as tunnel probing finds them.
-import { isBehindNat, type TunnelEnd } from '../../../orchestrator/membership/tunnel-words.ts'
+import { isBehindNat, type TunnelEnd } from '../../../../overlay/tunnel-faults.ts'
 import { meshAddressOf } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 

@@ -1,7 +1,7 @@
 // The messages about tunnels that are not open.
 import test from 'ava'
-import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
-import { tunnelFaults, tunnelSentence } from './tunnel-words.ts'
+import type { TunnelView } from '../cluster/path-probing/tunnel-probe.ts'
+import { tunnelFaults, tunnelSentence } from './tunnel-faults.ts'
 
 const end = (n: number, port = 4789) =>
   ({ name: `node${n}`, address: `192.168.56.1${n}`, port, meshPort: 7946 })

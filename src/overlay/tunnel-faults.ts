@@ -1,5 +1,5 @@
 // Describes the problems of the tunnels between this node and another, with their fixes. Pure.
-import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
+import type { TunnelView } from '../cluster/path-probing/tunnel-probe.ts'
 
 /** One end of a tunnel. */
 export type TunnelEnd = Readonly<{
@@ -26,6 +26,11 @@ export function tunnelFaults(own: TunnelEnd, other: TunnelEnd, view: TunnelView)
   return [
     ...faultsOf(own, other, view.out, view.seenFrom), ...faultsOf(other, own, view.in, view.heardFrom),
   ]
+}
+
+/** A closed tunnel stays so while its peer is too slow to respond to probes. */
+export function isTunnelClosed(faults: readonly TunnelFault[], view: TunnelView | null, wasClosed: boolean): boolean {
+  return faults.length > 0 || (wasClosed && [view?.in, view?.out].includes('unknown'))
 }
 
 /** "node1 -> node3: UDP 4789 is closed, …" */
