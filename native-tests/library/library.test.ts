@@ -1,45 +1,11 @@
 // `tapmesh/overlay` on two hosts without daemons: its errors, conflicts, close(), and the start after kill -9.
-import { join } from 'node:path'
 import { useLab } from '../harness/lab.ts'
-import type { Running } from '../harness/running.ts'
 import { until } from '../harness/wait.ts'
+import { Program } from './driver.ts'
 
-const PROGRAM = join(import.meta.dirname, 'program.ts')
 const RECORDS = '/run/tapmesh-overlay'
 const JOIN = "overlay.join(['192.168.56.11'], { timeoutMs: 60000 })"
 const lab = useLab({ nodes: 2, daemons: false, needs: { tools: ['ping', 'setpriv', 'ss'] } })
-
-/** Evaluates expressions in program.ts. */
-class Program {
-  readonly running: Running
-  #results = 0
-
-  constructor(node: string, ...wrapper: string[]) {
-    this.running = lab.start(node, ...wrapper, process.execPath, PROGRAM, `192.168.56.1${node.at(-1)}`)
-  }
-
-  /** Rejects with the error's code and message. */
-  async run(expression: string): Promise<any> {
-    const index = this.#results++
-    this.running.write(`${expression.replaceAll('\n', ' ')}\n`)
-    const line = await until(expression, () => {
-      if (this.running.stderr !== '') throw new Error(this.running.stderr)
-      return this.running.stdout.split('\n').slice(0, -1)[index]
-    }, 120_000)
-    const { error, value } = JSON.parse(line)
-    if (error !== undefined) throw new Error(`${error.code}: ${error.message}`)
-    return value
-  }
-
-  until(expression: string): Promise<any> {
-    return until(expression, () => this.run(expression))
-  }
-
-  async kill(): Promise<void> {
-    this.running.write("process.kill(process.pid, 'SIGKILL')\n")
-    await this.running.exited()
-  }
-}
 
 let one: Program
 let two: Program
@@ -52,16 +18,19 @@ const reaches = (node: string, namespace: string, address: string) =>
   until(`${namespace} reaches ${address}`, () => pings(node, namespace, address))
 
 lab.test('open: each refusal names its cause, and leaves the process able to open', async t => {
-  one = new Program('node1')
-  two = new Program('node2')
+  one = new Program(lab, 'node1')
+  two = new Program(lab, 'node2')
   await t.rejects(one.run('open({ vxlanport: 1 })'),
     /^TM_USAGE: .*unknown option "vxlanport"; did you mean "vxlanPort"/)
   await t.rejects(one.run("open({ address: '192.168.56.12' })"), /^TM_USAGE: .*no interface .* 192\.168\.56\.12; use/)
   await t.rejects(one.run('open({ mtu: 1451 })'),
     /^TM_USAGE: .*MTU of 1451 .* on eth1, which carries 1450 bytes; lower/)
-  await t.rejects(one.run('(process.getuid = () => 1000, open().finally(() => process.getuid = () => 0))'),
-    /^TM_ABSENT: the overlay requires root .*sudo/)
-  const limited = new Program('node1', 'setpriv', '--bounding-set', '-net_admin', '--')
+  const user = new Program(lab, 'node1', 'setpriv', '--reuid', '1000', '--inh-caps', '+dac_read_search',
+    '--ambient-caps', '+dac_read_search', '--')
+  await t.rejects(user.run('open()'), /^TM_ABSENT: the overlay requires root .*sudo/)
+  await user.kill()
+  await t.rejects(one.run('open({ mtu: () => 1400 })'), /^TM_USAGE: .*invalid option "mtu"/)
+  const limited = new Program(lab, 'node1', 'setpriv', '--bounding-set', '-net_admin', '--')
   await t.rejects(limited.run('open()'), /^TM_ABSENT: the overlay requires CAP_NET_ADMIN to create/)
   await limited.kill()
 
@@ -204,7 +173,7 @@ lab.test('a start after kill -9 deletes only what the killed process had created
   await two.run("overlay.attach('kept', { address: '10.9.0.22', existing: true })")
   await two.run("overlay.attach('reused', { address: '10.9.0.23' })")
   await one.until("overlay.endpoints().some(({ namespace }) => namespace === 'reused')")
-  const other = new Program('node2')
+  const other = new Program(lab, 'node2')
   await t.rejects(other.run('open()'), /^TM_CONFLICT: UDP 192\.168\.56\.12:4789 is already in use .* "vxlanPort"/)
   await t.rejects(other.run('open({ vxlanPort: 4790 })'), /^TM_CONFLICT: .*12:7946 .*EADDRINUSE.* "gossipPort"/)
   await other.run('open({ vxlanPort: 4790, gossipPort: 7947 })')
@@ -217,7 +186,7 @@ lab.test('a start after kill -9 deletes only what the killed process had created
   await lab.sh('node2', `ip netns delete reused && ip netns add reused
     cd ${RECORDS} && mkdir empty dead && touch dead/{unmounted,unnamed,half-named} /run/netns/half-named
     unshare --net=dead/unnamed true && unshare --net=dead/half-named true`)
-  two = new Program('node2')
+  two = new Program(lab, 'node2')
   await two.run('open()')
   t.same(await namespaces('node2'), ['kept', 'other', 'reused', 'tm-task'])
   t.equal(await lab.sh('node2', `cd ${RECORDS} && ls | wc -l && find . -mindepth 2 -printf '%f\\n'`), '2\nother\n')
@@ -230,30 +199,35 @@ lab.test('a start after kill -9 deletes only what the killed process had created
   await one.until("String(overlay.endpoints().map(({ address }) => address).sort()) === '10.9.0.11,10.9.0.24'")
 })
 
-lab.test('a failed packet worker is reported, closes the overlay, and leaves the process able to open', async t => {
-  await two.run('overlay.close()')
-  await two.run("void process.once('worker', worker => globalThis.worker = worker)")
-  await two.run('open()')
-  await two.run(JOIN)
-  await two.run("overlay.attach('b', { address: '10.9.0.25' })")
-  await two.run("overlay.attach('kept', { address: '10.9.0.26', existing: true })")
-  await reaches('node1', 'a', '10.9.0.25')
-  await two.run('void worker.terminate()')
-  // The worker sleeps in a system call until a packet arrives.
-  await until('the worker has ended', async () => !await pings('node1', 'a', '10.9.0.25'))
-  t.match(await two.until('events.find(({ isFatal }) => isFatal)'),
-    { type: 'error', error: { code: 'TM_PLANE', message: /packet worker exited unexpectedly/ } })
-  await t.rejects(two.run('overlay.peers()'), /^TM_CLOSED/)
-  await one.until("overlay.peers()[0].state === 'left' && overlay.endpoints().length === 1")
-  await two.run('overlay.close()')
-  t.same(await namespaces('node2'), ['kept', 'reused', 'tm-task'])
-  t.same(await links('node2', 'kept'), ['lo'])
+const failures = [
+  ['a failed packet worker', 'packet worker', /packet worker exited unexpectedly/],
+  ['an exception in the control thread', 'control thread', /^injected fault$/],
+] as const
+for (const [title, fault, message] of failures)
+  lab.test(`${title} is reported, closes the overlay, and leaves the process able to open`, async t => {
+    await two.run('overlay.close()')
+    await two.run('events.length = 0')
+    await two.run('open()')
+    await two.run(JOIN)
+    await two.run("overlay.attach('b', { address: '10.9.0.25' })")
+    await two.run("overlay.attach('kept', { address: '10.9.0.26', existing: true })")
+    await reaches('node1', 'a', '10.9.0.25')
+    await two.run(`injectFault('${fault}')`)
+    // The worker sleeps in a system call until a packet arrives.
+    await until('the worker has ended', async () => !await pings('node1', 'a', '10.9.0.25'))
+    t.match(await two.until('events.find(({ isFatal }) => isFatal)'), { type: 'error',
+      error: { code: 'TM_PLANE', message } })
+    await t.rejects(two.run('overlay.peers()'), /^TM_CLOSED/)
+    await one.until("overlay.peers()[0].state === 'left' && overlay.endpoints().length === 1")
+    await two.run('overlay.close()')
+    t.same(await namespaces('node2'), ['kept', 'reused', 'tm-task'])
+    t.same(await links('node2', 'kept'), ['lo'])
 
-  await two.run('open()')
-  await two.run(JOIN)
-  await two.run("overlay.attach('b', { address: '10.9.0.25' })")
-  await reaches('node1', 'a', '10.9.0.25')
-})
+    await two.run('open()')
+    await two.run(JOIN)
+    await two.run("overlay.attach('b', { address: '10.9.0.25' })")
+    await reaches('node1', 'a', '10.9.0.25')
+  })
 
 lab.test('close leaves nothing, the process can open again, and then exits by itself', async t => {
   const descriptors = "process.getBuiltinModule('fs').readdirSync('/proc/self/fd').length"

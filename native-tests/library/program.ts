@@ -1,11 +1,13 @@
-// A program that uses the library, for library.test.ts. Each line of stdin is an expression, and each line of stdout
+// A program that uses the library, for driver.ts. Each line of stdin is an expression, and each line of stdout
 // is its result. After an empty line the program reads no more, and exits unless the library keeps it running.
 import { createInterface } from 'node:readline'
 import { openOverlay, type Overlay, type OverlayEvent, type OverlayOptions } from 'tapmesh/overlay'
+import { injectFault } from './thread-faults.ts'
 
 const scope = {
   overlay: undefined as Overlay | undefined,
   events: [] as OverlayEvent[],
+  injectFault,
   async open(options: Partial<OverlayOptions> = {}): Promise<void> {
     scope.overlay = await openOverlay({ address: process.argv[2]!, subnet: '10.9.0.0/24', key: Buffer.alloc(32, 1),
       failureDetectionMultiplier: 20, ...options })

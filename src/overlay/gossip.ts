@@ -74,6 +74,8 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order' | 'hasOldLimits'>
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
   store: Readonly<{ epoch: number; restored: Restored | null; save(change: Persist): void; sync(): Promise<void> }>
+  /** Announces that it answers the queries of library/queries.ts. */
+  answersQueries?: true
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -286,6 +288,12 @@ export class ClusterNode {
     this.#held.send(message)
   }
 
+  /** Whether the member has announced `answersQueries`. */
+  answersQueries(name: string): boolean {
+    const member = this.mesh.swim.member(name)
+    return member !== undefined && decodeMeta(member.meta)?.queries === true
+  }
+
   /** Exchanges the lists of members with the node at this address. */
   meet(address: MeshAddress): void {
     this.#driver.handle({ type: 'meet', address })
@@ -341,7 +349,7 @@ export class ClusterNode {
 
   #meta(advertised: string, local: string): Uint8Array {
     return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local,
-      ip6: this.#host6, disk: this.#diskFault })
+      ip6: this.#host6, disk: this.#diskFault, queries: this.#parts.answersQueries })
   }
 
   #announceMeta(): void {
@@ -508,13 +516,15 @@ const shape = z.object({
   /** The second address of a dual-stack node. */
   ip6: ipv6.optional(),
   disk: z.enum(DISK_FAULTS).optional(),
+  queries: z.boolean().optional(),
 })
 
 type NodeMeta = Omit<z.output<typeof shape>, 'tapmesh'>
 
-function encodeMeta({ disk, id, epoch, ip6, local }: NodeMeta): Uint8Array {
+function encodeMeta({ disk, id, epoch, ip6, local, queries }: NodeMeta): Uint8Array {
   const tapmesh = disk === undefined ? 1 : 2
-  return new TextEncoder().encode(JSON.stringify({ tapmesh, id, epoch, large: true, keeps: true, local, ip6, disk }))
+  return new TextEncoder()
+    .encode(JSON.stringify({ tapmesh, id, epoch, large: true, keeps: true, local, ip6, disk, queries }))
 }
 
 /** Metadata is replaced, never changed, so each is parsed once. */

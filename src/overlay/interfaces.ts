@@ -6,7 +6,7 @@ import { withNetns } from '../kernel/namespace/netns.ts'
 import { links, setLink } from '../kernel/netlink/link.ts'
 import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 
-export async function setLoopbackUp(netns: string): Promise<void> {
+export async function setLoopbackUp(netns: string | number): Promise<void> {
   await withRtnetlink(netns, rt => setLink(rt, 'lo', { up: true }))
 }
 

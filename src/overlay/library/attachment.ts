@@ -1,11 +1,13 @@
 // The kernel objects of one attached namespace. Its TAP is not persistent, so the kernel deletes it when this process
 // ends, however that happens. Only a namespace that was created here needs cleaning up, which OwnedNamespaces does.
-import { ConflictError, UsageError } from '../../base/errors.ts'
+import { closeSync, fstatSync, openSync } from 'node:fs'
+import { ConflictError, KernelError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { macOf } from '../../base/ip.ts'
+import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
 import { type TapFeatures, tapOffload } from '../../kernel/device/features.ts'
 import { closeTap, makeTap, type Tap } from '../../kernel/device/tap-device.ts'
-import { netnsInode, withNetns } from '../../kernel/namespace/netns.ts'
-import { NETNS_DIRECTORY } from '../../kernel/namespace/netns-directory.ts'
+import { netnsInode, openNetns, withNetns } from '../../kernel/namespace/netns.ts'
+import { isNamespace, NETNS_DIRECTORY } from '../../kernel/namespace/netns-directory.ts'
 import type { OwnedNamespaces } from '../../kernel/namespace/owned-netns.ts'
 import { setAddress } from '../../kernel/netlink/address.ts'
 import { deleteLink, linkByIndex, linkByName, setLink } from '../../kernel/netlink/link.ts'
@@ -18,6 +20,8 @@ const DAEMON_PREFIX = 'tm-'
 export type AttachmentSpec = Readonly<{
   namespace: string
   isExisting: boolean
+  /** Of an existing namespace that is not found by its name. */
+  path: string | undefined
   device: string
   address: string
   prefixLength: number
@@ -34,9 +38,10 @@ export type Attachment = Readonly<{
 
 /** @throws TapmeshError; nothing stays behind */
 export async function makeAttachment(owned: OwnedNamespaces, spec: AttachmentSpec): Promise<Attachment> {
-  const { address, device, isExisting, mtu, namespace, offload, prefixLength } = spec
+  const { address, device, isExisting, mtu, namespace, offload, path, prefixLength } = spec
   checkNamespace(spec)
   if (!isExisting) owned.create(namespace)
+  let netns: number | undefined
   let netlink: Rtnetlink | undefined
   let tap: Tap | undefined
   const release = (): void => {
@@ -44,13 +49,16 @@ export async function makeAttachment(owned: OwnedNamespaces, spec: AttachmentSpe
     if (!isExisting) owned.delete(namespace)
   }
   try {
-    const rt = netlink = withNetns(namespace, openRtnetlink)
-    await (isExisting ? checkNoDevice(namespace, [device]) : setLoopbackUp(namespace))
-    tap = withNetns(namespace,
+    // One descriptor for all steps, because a process ID or a name can come to mean another namespace.
+    netns = path === undefined ? openNetns(namespace) : openNetnsAt(path)
+    const rt = netlink = withNetns(netns, openRtnetlink)
+    if (isExisting) await checkNoDevice(netns, [device])
+    await setLoopbackUp(netns)
+    tap = withNetns(netns,
       () =>
         makeTap({ name: device, offload: tapOffload(offload), count: 1, steering: -1, hasBackpressure: true,
           isTemporary: true }))
-    withNetns(namespace, () => prepareIpv6(device))
+    withNetns(netns, () => prepareIpv6(device))
     await setLink(rt, device, { mac: macOf(address), mtu, up: true })
     const { index } = (await linkByName(rt, device))!
     await setAddress(rt, index, `${address}/${prefixLength}`)
@@ -59,6 +67,29 @@ export async function makeAttachment(owned: OwnedNamespaces, spec: AttachmentSpe
     if (tap !== undefined) closeTap(tap)
     release()
     throw error
+  } finally {
+    if (netns !== undefined) closeDescriptor(netns)
+  }
+}
+
+/** As openNetns(), for a path. */
+function openNetnsAt(path: string): number {
+  if (!isNamespace(path)) {
+    throw new NotFoundError(`no network namespace at ${path}; check the path, or that the process is running`, { path })
+  }
+  const fd = openSync(path, 'r')
+  try {
+    if (fstatSync(fd).ino === netnsInode('/proc/thread-self/ns/net')) {
+      throw new UsageError(
+        `cannot attach ${path}: it is the host's network namespace; wait until the process has its own`,
+      )
+    }
+    return withNetns(fd, () => copyDescriptor(fd))
+  } catch (error) {
+    if (!(error instanceof KernelError && error.errnoName === 'EINVAL')) throw error
+    throw new UsageError(`cannot attach ${path}: it is another kind of namespace; use a path such as /proc/1234/ns/net`)
+  } finally {
+    closeSync(fd)
   }
 }
 

@@ -11,13 +11,14 @@ import type { Port, Remote, VirtualService } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
 import { type Claim, claimKey, claimOf, CLAIMS, type Conflict, ranked, resolveAddress } from './claims.ts'
 import { nodeIdOf } from './engines.ts'
+import type { Notice } from './messages.ts'
 import type { Settings } from './options.ts'
-import type { Endpoint, OverlayEvent, Peer, Vip } from './types.ts'
+import type { Endpoint, EndpointFilter, Peer, Vip } from './types.ts'
 
 /** The ID of the only network in the forwarding tables. */
 export const NETWORK = 'overlay'
 
-/** `vtep` is null for this host. A doubtful host's keepalives have stopped, so new connections avoid it. */
+/** `vtep` is null for this host. New connections avoid a doubtful host: it is silent, or its tunnel is closed. */
 type Host = Readonly<{ name: string; vtep: string | null; isDoubtful: boolean }>
 
 export class Directory {
@@ -34,6 +35,8 @@ export class Directory {
   readonly #claims = new WatchedMap<Claim>()
   readonly #claimsAt = this.#claims.index(({ address }) => address)
   readonly #endpointsAt = this.endpoints.index(({ address }) => address)
+  readonly #endpointsNamed = this.endpoints.index(({ namespace }) => namespace)
+  readonly #endpointsOn = this.endpoints.index(({ host }) => host)
   readonly #conflictsAt = this.#conflicts.index(({ address }) => address)
   /** By the address of a backend. */
   readonly #vipClaims = new MultiMap<string, Claim>()
@@ -43,7 +46,7 @@ export class Directory {
   readonly #settings: Settings
   readonly #node: string
 
-  constructor(settings: Settings, emit: (event: OverlayEvent) => void) {
+  constructor(settings: Settings, emit: (notice: Notice) => void) {
     this.#settings = settings
     this.#node = nodeIdOf(settings)
     this.peers.watch((_, after, before) =>
@@ -71,6 +74,19 @@ export class Directory {
     return ranked(this.#claimsAt(address).values()).filter(({ node }) => this.#hosts.has(node))
   }
 
+  /** An active endpoint that matches. */
+  findEndpoint({ address, host, namespace }: EndpointFilter): Endpoint | undefined {
+    const candidates = address !== undefined ? this.#endpointsAt(address)
+      : namespace !== undefined ? this.#endpointsNamed(namespace) : this.#endpointsOn(host!)
+    return [...candidates.values()].find(one =>
+      one.state === 'active' && one.host === (host ?? one.host) && one.namespace === (namespace ?? one.namespace)
+    )
+  }
+
+  peerNames(...states: Peer['state'][]): string[] {
+    return [...this.peers.values()].filter(({ state }) => states.includes(state)).map(({ name }) => name)
+  }
+
   /** Records changed rows for the next follow(). */
   apply(changes: readonly Change[]): void {
     for (const { isShown, key, new: row, table } of changes) {
@@ -79,13 +95,15 @@ export class Directory {
   }
 
   /** Reads the members, and resolves the addresses whose claims or hosts have changed. */
-  follow(gossip: Pick<ClusterNode, 'members' | 'mesh'>): void {
+  follow(gossip: Pick<ClusterNode, 'members' | 'mesh'>, tunnelOf: (peer: string) => Peer['tunnel']): void {
     const peers = new Map<string, Peer>()
     const hosts = new Map<string, Host>([[this.#node, { name: this.#settings.name, vtep: null, isDoubtful: false }]])
     for (const { address, id, name, state } of gossip.members()) {
       if (id === null || id === this.#node) continue
-      peers.set(name, { name, address: address.host, state })
-      hosts.set(id, { name, vtep: address.host, isDoubtful: gossip.mesh.keepAliveOf(name)?.doubt != null })
+      const tunnel = tunnelOf(name)
+      const isDoubtful = tunnel === 'closed' || gossip.mesh.keepAliveOf(name)?.doubt != null
+      peers.set(name, { name, address: address.host, state, tunnel })
+      hosts.set(id, { name, vtep: address.host, isDoubtful })
     }
     replace(this.peers, peers)
     replace(this.#hosts, hosts)

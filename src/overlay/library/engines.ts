@@ -28,12 +28,8 @@ const CAPABILITIES = ['CAP_NET_ADMIN', 'CAP_SYS_ADMIN']
 const POLICY_CONNECTIONS = 1024
 const ignore = (): void => {}
 
-/** Peers distinguish the runs of a host by this number: the second of its start. Two opens can share a second. */
-let lastEpoch = 0
-
 export function makeCallbackLog({ onLog }: Settings): Log {
-  // The callback runs later, so an exception in it cannot interrupt an engine.
-  const destination: DestinationStream = { write: line => queueMicrotask(() => onLog?.(JSON.parse(line))) }
+  const destination: DestinationStream = { write: line => onLog?.(JSON.parse(line)) }
   return pino({ level: onLog === undefined ? 'silent' : 'info', base: null, messageKey: 'message',
     formatters: { level: level => ({ level }) } }, destination)
 }
@@ -89,10 +85,9 @@ export function nodeIdOf({ name }: Settings): string {
 }
 
 /** @param onChange called with the rows that have changed, or with none when a member has */
-export async function openGossip(settings: Settings, log: Log,
+export async function openGossip(settings: Settings, epoch: number, log: Log,
   onChange: (rows: readonly Change[]) => void): Promise<ClusterNode> {
   const { address, failureDetectionMultiplier, gossipPort, key, name, subnet, vni, vxlanPort } = settings
-  lastEpoch = Math.max(lastEpoch + 1, Math.floor(clock.wallMs() / 1000))
   const gossip = new ClusterNode({
     nodeId: nodeIdOf(settings),
     name,
@@ -106,7 +101,8 @@ export async function openGossip(settings: Settings, log: Log,
     hasOldLimits: () => true,
     check: row => rowProblem(subnet, row),
     prove: () => NO_OCTETS,
-    store: { epoch: lastEpoch, restored: null, save: ignore, sync: async () => {} },
+    store: { epoch, restored: null, save: ignore, sync: async () => {} },
+    answersQueries: true,
     failureDetectionMultiplier,
     clock,
     log,

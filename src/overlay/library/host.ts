@@ -1,50 +1,61 @@
-// One host of an overlay, behind the interface `Overlay`.
+// One host of an overlay. It runs in the control thread, and gets the program's calls from proxy.ts.
 //
 // A change has one direction. attach() and setVip() only write this host's claims into the gossiped table. #update()
 // then derives the forwarding tables from the claims of all hosts, in the same way as when a peer's claim arrives.
-import { sleep, systemClock as clock } from '../../base/clock.ts'
-import { ConflictError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { setMaxListeners } from 'node:events'
+import { systemClock as clock } from '../../base/clock.ts'
+import { ConflictError, LimitError, NotFoundError } from '../../base/errors.ts'
 import { macOf } from '../../base/ip.ts'
+import { untilAborted } from '../../base/promises.ts'
 import { Turns } from '../../base/turns.ts'
 import { formatMeshAddress, type MeshAddress, sameAddress } from '../../cluster/mesh/address.ts'
 import { SEEDS_MAX } from '../../cluster/swim/sync.ts'
 import { probeTap, type TapFeatures } from '../../kernel/device/features.ts'
 import { primeThreadPool } from '../../kernel/namespace/netns.ts'
 import { OwnedNamespaces } from '../../kernel/namespace/owned-netns.ts'
+import { PACKET_COUNTER_NAMES } from '../../path/counter-names.ts'
 import { PORTS_MAX } from '../../path/fib/image.ts'
 import { Forwarding } from '../forwarding/forwarding.ts'
-import type { Port } from '../forwarding/values.ts'
+import { type Port, vtepKey } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
 import type { Tunnel } from '../workers/tunnel.ts'
+import { chooseAddress } from './addresses.ts'
 import { type Attachment, makeAttachment } from './attachment.ts'
-import { type ClaimValue, claimWrite, isShared } from './claims.ts'
+import { claimKey, type ClaimValue, claimWrite, isShared } from './claims.ts'
 import { Directory, NETWORK } from './directory.ts'
+import { Draining } from './draining.ts'
 import { checkPrivileges, findUnderlay, makeCallbackLog, nodeIdOf, openGossip, openTunnel,
   overlayMtu } from './engines.ts'
-import { ATTACH_OPTIONS, checkAssignable, checkNamespaceName, gatewayOf, JOIN_OPTIONS, parseOptions, parseSeeds,
-  type Settings, VIP_OPTIONS } from './options.ts'
-import type { AttachOptions, Endpoint, Overlay, OverlayEvent, Peer, Vip, VipOptions } from './types.ts'
+import { backendsInUse } from './flows.ts'
+import { closedError, encodeError, type Notice } from './messages.ts'
+import { ATTACH_OPTIONS, checkAssignable, checkNamespaceName, DRAIN_OPTIONS, ENDPOINT_FILTER, gatewayOf, parseOptions,
+  parseSeeds, type Settings, VIP_OPTIONS, WAIT_OPTIONS } from './options.ts'
+import { Queries } from './queries.ts'
+import { PeerTunnels } from './tunnels.ts'
+import type { Endpoint, Overlay } from './types.ts'
+import { Waits } from './waits.ts'
 
 /** Records which namespaces each process has created. */
 const RUN_DIRECTORY = '/run/tapmesh-overlay'
 const HOST_VIPS_MAX = 1024
 const TAPS_CLOSED_AT_ONCE = 16
-const JOIN_POLL_MS = 20
+/** How often it checks whether draining backends still have connections. */
+const SWEEP_MS = 200
 /** How long join() waits for a peer's claims, and close() for the peers to learn that this host leaves. */
 const SYNC_WAIT_MS = 5000
 const LEAVE_WAIT_MS = 2000
 
 type Attached = Attachment & Readonly<{ portId: number; port: Port }>
 
-/** The packet workers of a process share one numbering of VTEPs: see path/vtep-numbers.ts. */
-let isOpen = false
-
-export class OverlayHost implements Overlay {
+export class OverlayHost {
   readonly #settings: Settings
   readonly #node: string
   readonly #directory: Directory
   readonly #changes = new Turns(1)
-  readonly #listeners = new Set<(event: OverlayEvent) => void>()
+  readonly #notify: (notice: Notice) => void
+  /** Aborted when close() is called, and when the packet worker fails. */
+  readonly #abort = new AbortController()
+  readonly #failure = new AbortController()
   /** By namespace. */
   readonly #attached = new Map<string, Attached>()
   /** This host's claims, by address. */
@@ -55,28 +66,33 @@ export class OverlayHost implements Overlay {
   #tunnel!: Tunnel
   #forwarding!: Forwarding
   #gossip!: ClusterNode
+  #draining!: Draining
+  #tunnels!: PeerTunnels
+  #queries!: Queries
+  #waits!: Waits
   #device!: Readonly<{ mtu: number; offload: TapFeatures }>
   #seeds = new Map<string, MeshAddress>()
+  /** The address that the running attach() is about to claim. */
+  #reserved: string | undefined
   #lastPortId = 0
+  #haveMembersChanged = true
+  #pendingSweep: NodeJS.Timeout | undefined
   #pendingUpdate: NodeJS.Immediate | undefined
   #closing: Promise<void> | undefined
 
-  private constructor(settings: Settings) {
+  private constructor(settings: Settings, notify: (notice: Notice) => void) {
     this.#settings = settings
     this.#node = nodeIdOf(settings)
-    this.#directory = new Directory(settings, event => this.#emit(event))
+    this.#directory = new Directory(settings, notify)
+    this.#notify = notify
+    setMaxListeners(0, this.#failure.signal)
   }
 
-  static async open(settings: Settings): Promise<Overlay> {
-    if (isOpen) {
-      throw new ConflictError(
-        'this process already has an open overlay; await its close() first, or use another process',
-      )
-    }
-    const host = new OverlayHost(settings)
-    isOpen = true
+  /** @param epoch higher than that of this host's earlier runs */
+  static async open(settings: Settings, epoch: number, notify: (notice: Notice) => void): Promise<OverlayHost> {
+    const host = new OverlayHost(settings, notify)
     try {
-      await host.#start()
+      await host.#start(epoch)
       return host
     } catch (error) {
       await host.close().catch(() => {})
@@ -86,7 +102,7 @@ export class OverlayHost implements Overlay {
 
   async join(seeds: readonly string[], options: unknown = {}): Promise<void> {
     this.#checkOpen('join')
-    const { timeoutMs } = parseOptions('join', JOIN_OPTIONS, options)
+    const { timeoutMs } = parseOptions('join', WAIT_OPTIONS, options)
     const { address: host, gossipPort: port } = this.#settings
     const others = parseSeeds(seeds, port).filter(seed => !sameAddress(seed, { host, port }))
     if (others.length === 0) return
@@ -95,27 +111,31 @@ export class OverlayHost implements Overlay {
       throw new LimitError(`join: an overlay has at most ${SEEDS_MAX} seeds; one live host is enough`)
     this.#seeds = all
     this.#gossip.join([...all.values()])
-    const seed = await this.#awaitSeed(others, timeoutMs)
+    const seed = await this.#waits.forSeed(others, timeoutMs)
     // With the seed's claims, attach() refuses an address that is in use. Without them it is reported as a conflict.
     const { tables } = this.#gossip
     await this.#gossip.until(() => tables.peers().some(({ isEqual, name }) => name === seed && isEqual), SYNC_WAIT_MS)
     await this.#change('join', () => {})
   }
 
-  async attach(namespace: string, options: AttachOptions): Promise<void> {
+  async attach(namespace: string, options: unknown = {}): Promise<Endpoint> {
     checkNamespaceName(namespace)
-    const { address, existing: isExisting, interface: device } = parseOptions('attach', ATTACH_OPTIONS, options)
+    const { address: wanted, existing, interface: device, pid, ...rest } = parseOptions('attach', ATTACH_OPTIONS,
+      options)
+    const path = pid === undefined ? rest.path : `/proc/${pid}/ns/net`
+    const isExisting = existing || path !== undefined
     const { subnet } = this.#settings
-    checkAssignable(subnet, address)
-    await this.#change('attach', async () => {
+    if (wanted !== undefined) checkAssignable(subnet, wanted)
+    const attach = async (): Promise<Endpoint> => {
       if (this.#attached.has(namespace)) {
         throw new ConflictError(`namespace "${namespace}" is already attached; detach it first`, { namespace })
       }
       const slot = this.#freeSlot()
+      const address = this.#reserved = wanted ?? await this.#chooseAddress()
       const claim = { kind: 'endpoint', sinceMs: Math.floor(clock.wallMs()), namespace } as const
       this.#checkUnclaimed(address, claim)
       const attachment = await makeAttachment(this.#owned,
-        { ...this.#device, namespace, isExisting, device, address, prefixLength: subnet.length })
+        { ...this.#device, namespace, isExisting, path, device, address, prefixLength: subnet.length })
       const portId = ++this.#lastPortId
       const port = { network: NETWORK, slot, address, mac: macOf(address), netns: namespace, device }
       this.#attached.set(namespace, { ...attachment, portId, port })
@@ -126,7 +146,11 @@ export class OverlayHost implements Overlay {
         await this.#detach(namespace)
         throw error
       }
-    })
+      this.#update()
+      const state = this.#directory.endpoints.get(claimKey(this.#node, address))?.state ?? 'conflict'
+      return { address, host: this.#settings.name, namespace, state }
+    }
+    return this.#change('attach', () => attach().finally(() => this.#reserved = undefined))
   }
 
   async detach(namespace: string): Promise<void> {
@@ -134,7 +158,7 @@ export class OverlayHost implements Overlay {
     await this.#change('detach', () => this.#detach(namespace))
   }
 
-  async setVip(address: string, options: VipOptions): Promise<void> {
+  async setVip(address: string, options: unknown): Promise<void> {
     checkAssignable(this.#settings.subnet, address)
     const { backends: namespaces, scheduler } = parseOptions('setVip', VIP_OPTIONS, options)
     await this.#change('setVip', () => {
@@ -157,45 +181,58 @@ export class OverlayHost implements Overlay {
     })
   }
 
-  peers(): Peer[] {
-    return this.#read('peers', this.#directory.peers)
+  async drain(namespace: string, options: unknown = {}): Promise<void> {
+    checkNamespaceName(namespace)
+    const { timeoutMs } = parseOptions('drain', DRAIN_OPTIONS, options)
+    const address = await this.#change('drain', () => {
+      const { port } = this.#find(namespace)
+      this.#leaveVips(port.address)
+      return port.address
+    })
+    await this.#waits.forDrain(namespace, address, timeoutMs, () => this.#draining.hasBackend(address))
   }
 
-  endpoints(): Endpoint[] {
-    return this.#read('endpoints', this.#directory.endpoints)
+  async waitForEndpoint(filter: unknown, options: unknown = {}): Promise<Endpoint> {
+    this.#checkOpen('waitForEndpoint')
+    const wanted = parseOptions('waitForEndpoint', ENDPOINT_FILTER, filter)
+    const { timeoutMs } = parseOptions('waitForEndpoint', WAIT_OPTIONS, options)
+    if (wanted.address !== undefined) checkAssignable(this.#settings.subnet, wanted.address)
+    const newestOwn = () => [...this.#forwarding.ports.values()].at(-1)?.address
+    const endpoint = await this.#waits.forEndpoint(wanted, timeoutMs, newestOwn)
+    await this.#caughtUp()
+    return endpoint
   }
 
-  vips(): Vip[] {
-    return this.#read('vips', this.#directory.vips)
-  }
-
-  counters(): ReturnType<Overlay['counters']> {
-    this.#checkOpen('counters')
+  /** Undefined once it closes, because that closes the sockets whose drops it reads. */
+  counters(): ReturnType<Overlay['counters']> | undefined {
+    if (this.#closing !== undefined) return undefined
     const { datapath } = this.#tunnel
-    return { counters: datapath.counts(), drops: datapath.drops() }
+    const counters = datapath.counts()
+    for (const [released, standard] of PACKET_COUNTER_NAMES) counters[standard] = counters[released]!
+    return { counters, drops: datapath.drops() }
   }
 
-  watch(listener: (event: OverlayEvent) => void): () => void {
-    this.#checkOpen('watch')
-    if (typeof listener !== 'function') throw new UsageError('watch: the listener must be a function')
-    const own = (event: OverlayEvent): void => listener(event)
-    this.#listeners.add(own)
-    return () => void this.#listeners.delete(own)
+  /** Reports the error and closes, because peers must stop sending to a host that no longer forwards. */
+  fail(error: unknown): void {
+    if (this.#closing !== undefined) return
+    this.#notify({ type: 'error', error: encodeError(error, 'TM_PLANE'), isFatal: true })
+    this.close().catch(() => {}) // the program's call of close() gets the same promise
   }
 
   close(): Promise<void> {
+    this.#abort.abort()
     return this.#closing ??= this.#changes.run(async () => {
       clearImmediate(this.#pendingUpdate)
+      clearTimeout(this.#pendingSweep)
       const errors: unknown[] = []
       for (const stop of this.#stops.toReversed()) {
         await Promise.resolve().then(stop).catch(error => errors.push(error))
       }
-      isOpen = false
       if (errors.length > 0) throw errors[0]
     })
   }
 
-  async #start(): Promise<void> {
+  async #start(epoch: number): Promise<void> {
     const settings = this.#settings
     const log = makeCallbackLog(settings)
     checkPrivileges()
@@ -220,71 +257,96 @@ export class OverlayHost implements Overlay {
     const tunnel = this.#tunnel = await openTunnel(settings, underlay, offload, log)
     const forwarding = this.#forwarding = new Forwarding(tunnel)
     this.#stops.push(() => tunnel.stop(), () => this.#closeTaps())
-    const { subnet, vni } = settings
+    this.#draining = new Draining(forwarding.services)
+    const { name, staticPeers, subnet, vni, vxlanPort } = settings
     forwarding.networks.set(NETWORK, { vni, mtu, subnet: String(subnet), gateway: gatewayOf(subnet), isStrict: true })
+    for (const address of staticPeers) {
+      forwarding.staticVteps.set(vtepKey(NETWORK, address), { network: NETWORK, address, port: vxlanPort })
+    }
     forwarding.publish()
     tunnel.onPortDead = ({ portId }) => this.#interfaceDeleted(portId)
 
-    this.#gossip = await openGossip(settings, log, rows => {
-      this.#directory.apply(rows)
+    const directory = this.#directory
+    const gossip = this.#gossip = await openGossip(settings, epoch, log, rows => {
+      directory.apply(rows)
+      if (rows.length === 0) this.#haveMembersChanged = true
       this.#updateSoon()
     })
-    this.#stops.push(() => this.#gossip.close(), () => this.#gossip.leave(LEAVE_WAIT_MS))
-    // Peers must stop sending to a host that no longer forwards.
-    tunnel.failed.catch((error: Error) => {
-      this.#emit({ type: 'error', error, isFatal: true })
-      this.close().catch(() => {}) // the program's own call of close() returns the same promise
+    this.#stops.push(() => gossip.close(), () => gossip.leave(LEAVE_WAIT_MS))
+    this.#tunnels = new PeerTunnels({ settings, gossip, tunnel, log, onChange: () => this.#updateSoon() })
+    this.#stops.push(() => this.#tunnels.close())
+    const queries = this.#queries = new Queries(gossip, clock, {
+      claims: address => this.#claims.has(address) || address === this.#reserved,
+      balances: address => this.#draining.hasBackend(address),
+      reaches: async (address, host) => {
+        const isKnown = directory.findEndpoint({ address, host }) !== undefined
+        if (isKnown) await this.#caughtUp()
+        return isKnown
+      },
     })
+    this.#waits = new Waits({ name, gossip, directory, queries, closing: this.#abort.signal })
+    this.#updateSoon()
+    tunnel.failed.catch(error => {
+      this.#failure.abort()
+      this.fail(error)
+    })
+  }
+
+  /** Waits until the packet worker has handled all earlier updates, or has failed. */
+  async #caughtUp(): Promise<void> {
+    await untilAborted(this.#tunnel.datapath.caughtUp(), this.#failure.signal).catch(() => {})
   }
 
   /** The kernel takes milliseconds to delete a TAP. With all of them at once, the worker could miss its time to stop. */
   async #closeTaps(): Promise<void> {
     const { taps } = this.#forwarding
-    const failed = this.#tunnel.failed.catch(() => {})
     while (taps.size > 0) {
       for (const portId of [...taps.keys()].slice(0, TAPS_CLOSED_AT_ONCE)) taps.delete(portId)
       this.#forwarding.publish()
-      await Promise.race([this.#tunnel.datapath.caughtUp(), failed])
+      await this.#caughtUp()
     }
   }
 
-  /** @returns the name of the first seed that is a live peer */
-  async #awaitSeed(seeds: readonly MeshAddress[], timeoutMs: number): Promise<string> {
-    const gossip = this.#gossip
-    const endMs = clock.nowMs() + timeoutMs
-    do {
-      if (gossip.nameHolder !== null) {
-        throw new ConflictError(
-          `cannot join as "${this.#settings.name}": the host at ${gossip.nameHolder.host} has that name; `
-            + 'set the option "name" to a unique one',
-        )
-      }
-      const peer = gossip.members().find(({ address, state }) =>
-        state === 'alive' && seeds.some(seed => sameAddress(seed, address))
-      )
-      if (peer !== undefined) return peer.name
-      await sleep(clock, JOIN_POLL_MS)
-      this.#checkOpen('join')
-    } while (clock.nowMs() < endMs)
-    throw new TapmeshError(
-      'TM_UNREACHABLE',
-      `cannot join ${seeds.map(formatMeshAddress).join(' or ')} within ${timeoutMs} ms (${gossip.joinFailure}); check `
-        + 'that an overlay is open there with the same key, subnet, vni and vxlanPort, and that no firewall blocks it',
-    )
-  }
-
-  /** Runs after the earlier changes, and resolves when the packet worker forwards by the result. */
-  async #change(call: string, change: () => void | Promise<void>): Promise<void> {
-    this.#checkOpen(call)
-    await this.#changes.run(async () => {
-      await change()
-      this.#update()
-      await this.#tunnel.datapath.caughtUp()
+  /** A peer that does not respond cannot object. If it has chosen the same address, that is reported as a conflict. */
+  #chooseAddress(): Promise<string> {
+    const directory = this.#directory
+    return chooseAddress({
+      subnet: this.#settings.subnet,
+      clock,
+      isFree: address => directory.claimsFor(address).length === 0,
+      reserve: async address => {
+        this.#reserved = address
+        const asked = directory.peerNames('alive').map(peer => this.#queries.ask(peer, 'claims', address))
+        return !(await Promise.all(asked)).includes('yes')
+      },
+      release: () => this.#reserved = undefined,
     })
   }
 
+  /** Runs after the earlier changes, and resolves when the packet worker forwards by the result. */
+  async #change<Value>(call: string, change: () => Value | Promise<Value>): Promise<Value> {
+    this.#checkOpen(call)
+    return this.#changes.run(async () => {
+      const value = await change()
+      this.#update()
+      await this.#sweep()
+      await this.#caughtUp()
+      return value
+    })
+  }
+
+  /** Removes the draining backends whose connections have ended. */
+  async #sweep(): Promise<void> {
+    if (this.#draining.isEmpty) return
+    await this.#draining.sweep(async () => {
+      await this.#caughtUp()
+      return backendsInUse(this.#tunnel.datapath.flows, this.#forwarding.placedServices)
+    })
+    if (this.#closing === undefined) this.#publish()
+  }
+
   #updateSoon(): void {
-    if (this.#closing !== undefined || this.#gossip === undefined) return
+    if (this.#closing !== undefined || this.#waits === undefined) return
     this.#pendingUpdate ??= setImmediate(() => this.#update())
   }
 
@@ -292,10 +354,22 @@ export class OverlayHost implements Overlay {
     clearImmediate(this.#pendingUpdate)
     this.#pendingUpdate = undefined
     const directory = this.#directory
-    directory.follow(this.#gossip)
-    directory.writeTo(this.#forwarding)
+    if (this.#haveMembersChanged) this.#tunnels.followMembers()
+    this.#haveMembersChanged = false
+    directory.follow(this.#gossip, peer => this.#tunnels.stateOf(peer))
+    directory.writeTo({ remotes: this.#forwarding.remotes, services: this.#draining.wanted })
     directory.writePortsTo(this.#forwarding, this.#attached.values())
+    this.#draining.followEndpoints(address => directory.findEndpoint({ address }) !== undefined)
+    this.#publish()
+  }
+
+  #publish(): void {
     this.#forwarding.publish()
+    if (this.#draining.isEmpty || this.#closing !== undefined) return
+    this.#pendingSweep ??= setTimeout(() => {
+      this.#pendingSweep = undefined
+      void this.#sweep()
+    }, SWEEP_MS)
   }
 
   /** @param value null withdraws the claim */
@@ -322,18 +396,22 @@ export class OverlayHost implements Overlay {
     this.#withdraw(attached)
     this.#attached.delete(namespace)
     this.#update()
-    await this.#tunnel.datapath.caughtUp()
+    await this.#caughtUp()
     await attached.remove()
   }
 
   /** Gives up the TAP, the address, and the namespace's place in this host's VIPs. A second call does nothing. */
   #withdraw({ port: { address }, portId }: Attached): void {
     if (!this.#forwarding.taps.delete(portId)) return
+    this.#leaveVips(address)
+    this.#claim(address, null)
+  }
+
+  #leaveVips(address: string): void {
     for (const [vip, claim] of this.#claims) {
       if (!isVip(claim) || !claim.backends.includes(address)) continue
       this.#claim(vip, { ...claim, backends: claim.backends.filter(backend => backend !== address) })
     }
-    this.#claim(address, null)
   }
 
   /** The namespace stays attached, because only the program may decide to delete it. */
@@ -345,7 +423,8 @@ export class OverlayHost implements Overlay {
     this.#update()
     const message =
       `interface ${device} of namespace "${namespace}" was deleted; detach the namespace and attach it again`
-    this.#emit({ type: 'error', error: new NotFoundError(message, { namespace }), isFatal: false })
+    const error = encodeError(new NotFoundError(message, { namespace }), 'TM_NOT_FOUND')
+    this.#notify({ type: 'error', error, isFatal: false })
   }
 
   #find(namespace: string): Attached {
@@ -360,23 +439,8 @@ export class OverlayHost implements Overlay {
     throw new LimitError(`cannot attach a namespace: a host has at most ${PORTS_MAX}; detach one first`)
   }
 
-  /** Copies, so the program cannot change what the forwarding tables are derived from. */
-  #read<Value>(call: string, values: ReadonlyMap<string, Value>): Value[] {
-    this.#checkOpen(call)
-    return structuredClone([...values.values()])
-  }
-
-  /** Listeners run after the change is complete, so they may call the overlay, and cannot interrupt a change. */
-  #emit(event: OverlayEvent): void {
-    for (const listener of this.#listeners) {
-      const copy = event.type === 'error' ? event : structuredClone(event)
-      queueMicrotask(() => this.#listeners.has(listener) && listener(copy))
-    }
-  }
-
   #checkOpen(call: string): void {
-    if (this.#closing === undefined) return
-    throw new TapmeshError('TM_CLOSED', `${call}: the overlay is closed; call openOverlay() for a new one`)
+    if (this.#closing !== undefined) throw closedError(call)
   }
 }
 

@@ -15,6 +15,10 @@ const KEY_BYTES = 32
 export const MTU_MIN_BYTES = 576
 /** Of one VIP on one host. Their addresses must fit into one gossiped row. */
 export const VIP_BACKENDS_MAX = 128
+/** Each gets a copy of every broadcast. */
+const STATIC_PEERS_MAX = 64
+/** PID_MAX_LIMIT of linux/threads.h. */
+const PID_MAX = 4_194_304
 const PREFIX_LENGTH = { min: 8, max: 29 }
 /** Addresses that a host cannot use for unicast: RFC 6890. */
 const RESERVED = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3'].map(text => tryPrefix(text)!)
@@ -43,18 +47,30 @@ export const OPEN_OPTIONS = object({
   gossipPort: port.default(7946),
   mtu: whole(MTU_MIN_BYTES, 65_535).optional(),
   failureDetectionMultiplier: z.number('must be a number from 1 to 60').min(1).max(60).default(1),
+  staticPeers: z.array(ipv4, 'must be an array of IPv4 addresses')
+    .max(STATIC_PEERS_MAX, `must have at most ${STATIC_PEERS_MAX} addresses`).default([]),
   onLog: z.custom<NonNullable<OverlayOptions['onLog']>>(value => typeof value === 'function', 'must be a function')
     .optional(),
 })
-export const JOIN_OPTIONS = object({ timeoutMs: whole(1, 2 ** 31 - 1).default(15_000) })
+const timeoutMs = whole(1, 2 ** 31 - 1)
+export const WAIT_OPTIONS = object({ timeoutMs: timeoutMs.default(15_000) })
+export const DRAIN_OPTIONS = object({ timeoutMs: timeoutMs.default(30_000) })
+export const ENDPOINT_FILTER = object({ address: ipv4.optional(), host: name.optional(),
+  namespace: namespaceName.optional() })
+  .refine(filter => Object.values(filter).some(value => value !== undefined),
+    'must include "address", "host" or "namespace"')
 export const ATTACH_OPTIONS = object({
-  address: ipv4,
+  address: ipv4.optional(),
+  pid: whole(1, PID_MAX).optional(),
+  path: text('must be an absolute path, such as /proc/1234/ns/net',
+    value => value.startsWith('/') && !value.includes('\0')).optional(),
   existing: z.boolean('must be true or false').default(false),
   interface: text('must be 1 to 15 letters, digits, "_", "." or "-", not starting with "." or "-"',
     value => /^\w[\w.-]{0,14}$/.test(value))
     .refine(value => !['lo', 'all', 'default'].includes(value), 'must not be lo, all or default, which Linux reserves')
     .default('eth0'),
-})
+}).refine(({ existing, path, pid }) => [existing, path, pid].filter(Boolean).length <= 1,
+  'must include only one of "existing", "pid" and "path"')
 export const VIP_OPTIONS = object({
   backends: z.array(namespaceName, 'must be an array of attached namespaces')
     .max(VIP_BACKENDS_MAX, `must have at most ${VIP_BACKENDS_MAX} namespaces`),
@@ -83,7 +99,10 @@ export function parseOptions<Schema extends z.ZodObject>(call: string, schema: S
 /** @throws UsageError */
 export function checkNamespaceName(namespace: string): void {
   const { error } = namespaceName.safeParse(namespace)
-  if (error !== undefined) throw new UsageError(`invalid namespace "${namespace}": ${error.issues[0]!.message}`)
+  if (error === undefined) return
+  const isProcessOrPath = typeof namespace === 'number' || String(namespace).startsWith('/')
+  const advice = isProcessOrPath ? '; choose a name, and attach it with the option "pid" or "path"' : ''
+  throw new UsageError(`invalid namespace "${namespace}": ${error.issues[0]!.message}${advice}`)
 }
 
 /** @throws UsageError */
@@ -126,6 +145,14 @@ export function parseSettings(options: OverlayOptions): Settings {
   const { address, gossipPort, subnet, vxlanPort } = settings
   if (subnet.contains(parseAddress(address))) {
     throw new UsageError(`openOverlay: subnet ${subnet} contains the host's address ${address}; use another subnet`)
+  }
+  const unusable = settings.staticPeers.find(peer =>
+    peer === address || [subnet, ...RESERVED].some(range => range.contains(parseAddress(peer)))
+  )
+  if (unusable !== undefined) {
+    throw new UsageError(
+      `openOverlay: invalid static peer ${unusable}; use the unicast address of another machine, outside ${subnet}`,
+    )
   }
   if (gossipPort === vxlanPort) {
     throw new UsageError(`openOverlay: gossipPort and vxlanPort are both ${vxlanPort}; use two different ports`)

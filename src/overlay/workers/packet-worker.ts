@@ -22,6 +22,7 @@ import type { Usage } from '../../path/shares/usage.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
 import type { Traffic } from '../../path/traffic.ts'
 import type { WatchSpec } from '../../path/watch/state.ts'
+import { threadExecArgv } from './exec-argv.ts'
 
 export const ANSWER_TIMEOUT_MS = 5000
 /** For a sign of life, which a worker that is only slow gives, too. */
@@ -135,8 +136,7 @@ export class PacketThread {
   readonly loaded: Promise<unknown>
 
   constructor(spec?: WorkerSpec) {
-    // A program that embeds the overlay may run with --input-type, which a thread inherits and then rejects.
-    const execArgv = process.execArgv.some(word => word.startsWith('--input-type')) ? [] : undefined
+    const execArgv = threadExecArgv()
     const thread = this.thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec, execArgv })
     this.exited = new Promise(resolve => thread.once('exit', () => resolve()))
     this.ended = new Promise((_, reject) => {
