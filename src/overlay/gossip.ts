@@ -74,8 +74,8 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order' | 'hasOldLimits'>
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
   store: Readonly<{ epoch: number; restored: Restored | null; save(change: Persist): void; sync(): Promise<void> }>
-  /** Announces that it answers the queries of library/queries.ts. */
-  answersQueries?: true
+  /** Announces that it responds to the queries of library/queries.ts. */
+  acceptsQueries?: true
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -288,8 +288,8 @@ export class ClusterNode {
     this.#held.send(message)
   }
 
-  /** Whether the member has announced `answersQueries`. */
-  answersQueries(name: string): boolean {
+  /** Whether the member has announced `acceptsQueries`. */
+  acceptsQueries(name: string): boolean {
     const member = this.mesh.swim.member(name)
     return member !== undefined && decodeMeta(member.meta)?.queries === true
   }
@@ -349,7 +349,7 @@ export class ClusterNode {
 
   #meta(advertised: string, local: string): Uint8Array {
     return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local,
-      ip6: this.#host6, disk: this.#diskFault, queries: this.#parts.answersQueries })
+      ip6: this.#host6, disk: this.#diskFault, queries: this.#parts.acceptsQueries })
   }
 
   #announceMeta(): void {

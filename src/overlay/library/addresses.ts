@@ -1,5 +1,5 @@
 // Chooses the address of an endpoint, without a coordinator. A host first reserves a free address, and then asks its
-// peers whether they have claimed or reserved it. Of two hosts that reserve the same one, at least the later is told so,
+// peers whether they have claimed or reserved it. Of two hosts that reserve the same one, at least the later is refused,
 // and chooses again.
 import { randomInt } from 'node:crypto'
 import { type Clock, sleep } from '../../base/clock.ts'
@@ -19,6 +19,21 @@ type Parts = Readonly<{
   reserve: (address: string) => Promise<boolean>
   release: () => void
 }>
+
+/** What the peers have reserved, for those that have just joined and do not know each other yet. */
+export class PeerReservations {
+  /** By peer. Each reserves one address at a time. */
+  readonly #addresses = new Map<string, string>()
+
+  /** Returns whether no other peer has reserved it. A reservation refuses only once, so none needs a timeout. */
+  reserve(peer: string, address: string): boolean {
+    this.#addresses.delete(peer)
+    const [rival] = [...this.#addresses].find(([, reserved]) => reserved === address) ?? []
+    if (rival === undefined) this.#addresses.set(peer, address)
+    else this.#addresses.delete(rival)
+    return rival === undefined
+  }
+}
 
 /** The result stays reserved. @throws LimitError if the subnet is full */
 export async function chooseAddress({ clock, isFree, release, reserve, subnet }: Parts): Promise<string> {

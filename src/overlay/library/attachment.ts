@@ -1,6 +1,6 @@
 // The kernel objects of one attached namespace. Its TAP is not persistent, so the kernel deletes it when this process
 // ends, however that happens. Only a namespace that was created here needs cleaning up, which OwnedNamespaces does.
-import { closeSync, fstatSync, openSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync } from 'node:fs'
 import { ConflictError, KernelError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { macOf } from '../../base/ip.ts'
 import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
@@ -74,7 +74,7 @@ export async function makeAttachment(owned: OwnedNamespaces, spec: AttachmentSpe
 
 /** As openNetns(), for a path. */
 function openNetnsAt(path: string): number {
-  if (!isNamespace(path)) {
+  if (!existsSync(path) || !isNamespace(path)) {
     throw new NotFoundError(`no network namespace at ${path}; check the path, or that the process is running`, { path })
   }
   const fd = openSync(path, 'r')

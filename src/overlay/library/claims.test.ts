@@ -38,7 +38,7 @@ function makeDirectory() {
     directory.follow({
       members: () => hosts.map(id => ({ id, name: `host-${id}`, state: 'alive', address: { host: `vtep-${id}` } })),
       mesh: { keepAliveOf: (name: string) => ({ doubt: name === `host-${doubtful}` ? 'silent' : null }) },
-    } as never)
+    } as never, () => 'open')
     directory.writeTo(forwarding)
     const { endpoints, vips } = directory
     return { endpoints: new Map(endpoints), vips: new Map(vips), remotes: new Map(forwarding.remotes),

@@ -19,7 +19,7 @@ import { Forwarding } from '../forwarding/forwarding.ts'
 import { type Port, vtepKey } from '../forwarding/values.ts'
 import type { ClusterNode } from '../gossip.ts'
 import type { Tunnel } from '../workers/tunnel.ts'
-import { chooseAddress } from './addresses.ts'
+import { chooseAddress, PeerReservations } from './addresses.ts'
 import { type Attachment, makeAttachment } from './attachment.ts'
 import { claimKey, type ClaimValue, claimWrite, isShared } from './claims.ts'
 import { Directory, NETWORK } from './directory.ts'
@@ -275,8 +275,10 @@ export class OverlayHost {
     this.#stops.push(() => gossip.close(), () => gossip.leave(LEAVE_WAIT_MS))
     this.#tunnels = new PeerTunnels({ settings, gossip, tunnel, log, onChange: () => this.#updateSoon() })
     this.#stops.push(() => this.#tunnels.close())
+    const reservations = new PeerReservations()
     const queries = this.#queries = new Queries(gossip, clock, {
-      claims: address => this.#claims.has(address) || address === this.#reserved,
+      claims: (address, peer) =>
+        address === this.#reserved || directory.claimsFor(address).length > 0 || !reservations.reserve(peer, address),
       balances: address => this.#draining.hasBackend(address),
       reaches: async (address, host) => {
         const isKnown = directory.findEndpoint({ address, host }) !== undefined

@@ -25,6 +25,9 @@ const refusals: [options: object, message: RegExp][] = [
   [{ gossipPort: 4789 }, /are both 4789/],
   [{ name: 'a b' }, /"name": must be 1 to 63/],
   [{ failureDetectionMultiplier: 0 }, /must be a number from 1 to 60/],
+  [{ staticPeers: ['node1'] }, /"staticPeers.0": must be an IPv4 address/],
+  [{ staticPeers: ['10.9.0.5'] }, /invalid static peer 10\.9\.0\.5; use/],
+  [{ staticPeers: [VALID.address] }, /invalid static peer/],
   [{ onLog: true }, /"onLog": must be a function/],
   [{ seeds: [] }, /unknown option "seeds"; the options are address, subnet/],
 ]

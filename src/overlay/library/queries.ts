@@ -12,42 +12,42 @@ export const RESEND_MS = 200
 export const SENDS_MAX = 10
 
 /**
- * `claims`: have you claimed the address, or are you about to?
+ * `claims`: I am about to claim the address; do you know of a claim or a reservation for it?
  * `balances`: can a VIP still send your clients' packets to it?
  * `reaches`: do you forward to my endpoint at it?
  */
 const question = z.enum(['claims', 'balances', 'reaches'])
 const message = z.union([
   z.object({ id: z.int(), question, address: z.ipv4() }),
-  z.object({ id: z.int(), answer: z.boolean() }),
+  z.object({ id: z.int(), response: z.boolean() }),
 ])
 
 export type Question = z.output<typeof question>
-export type Answers = Readonly<Record<Question, (address: string, peer: string) => boolean | Promise<boolean>>>
-type Gossip = Pick<ClusterNode, 'onMessage' | 'send' | 'answersQueries'>
+export type Responders = Readonly<Record<Question, (address: string, peer: string) => boolean | Promise<boolean>>>
+type Gossip = Pick<ClusterNode, 'onMessage' | 'send' | 'acceptsQueries'>
 
 export class Queries {
   readonly #gossip: Gossip
   readonly #clock: Clock
   /** By ID and peer. */
-  readonly #pending = new Map<string, (answer: boolean) => void>()
+  readonly #pending = new Map<string, (response: boolean) => void>()
   #lastId = 0
 
-  constructor(gossip: Gossip, clock: Clock, answers: Answers) {
+  constructor(gossip: Gossip, clock: Clock, responders: Responders) {
     this.#gossip = gossip
     this.#clock = clock
     gossip.onMessage(QUERY_MESSAGE, async ({ name: peer }, bytes) => {
       const received = parseJson(Buffer.from(bytes.subarray(1)).toString(), message)
       if (peer === null || received === null) return
       const { id } = received
-      if ('answer' in received) this.#pending.get(`${id} ${peer}`)?.(received.answer)
-      else this.#send(peer, { id, answer: await answers[received.question](received.address, peer) })
+      if ('response' in received) this.#pending.get(`${id} ${peer}`)?.(received.response)
+      else this.#send(peer, { id, response: await responders[received.question](received.address, peer) })
     })
   }
 
   /** `unsupported`: the peer runs 0.4.0. */
   async ask(peer: string, question: Question, address: string): Promise<'yes' | 'no' | 'silent' | 'unsupported'> {
-    if (!this.#gossip.answersQueries(peer)) return 'unsupported'
+    if (!this.#gossip.acceptsQueries(peer)) return 'unsupported'
     const id = ++this.#lastId
     const { promise, resolve } = Promise.withResolvers<boolean>()
     this.#pending.set(`${id} ${peer}`, resolve)

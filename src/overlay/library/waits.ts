@@ -64,7 +64,7 @@ export class Waits {
       `waitForEndpoint: ${problem} after ${timeoutMs} ms; check that its host has joined and attached it`)
   }
 
-  /** Waits until no live host has the backend at `address` in a VIP. @param isBalancedHere the answer of this host */
+  /** Waits until no live host has the backend at `address` in a VIP. @param isBalancedHere whether this host does */
   async forDrain(namespace: string, address: string, timeoutMs: number, isBalancedHere: () => boolean): Promise<void> {
     const { directory, name, queries } = this.#parts
     const done = new Set<string>()
