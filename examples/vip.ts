@@ -1,9 +1,9 @@
 // An overlay network with a load-balanced virtual IP, without a daemon. Run it as root on each host:
 //
-//   head -c 32 /dev/urandom >overlay.key                     # once; copy it to every host
-//   node vip.ts overlay.key 192.168.56.11                    # the first host, with its own address
-//   node vip.ts overlay.key 192.168.56.12 192.168.56.11      # the others, also with a host to join
-//   ip netns exec client curl -s 10.9.0.100                  # each request reaches the next host
+//   head -c 32 /dev/urandom >overlay.key                               # once; copy it to every host
+//   node vip.ts overlay.key 192.168.56.11 192.168.56.11 192.168.56.12  # the host's own address, then the seeds,
+//   node vip.ts overlay.key 192.168.56.12 192.168.56.11 192.168.56.12  # which are the same on all hosts
+//   ip netns exec client curl -s 10.9.0.100                            # each request reaches the next host
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { openOverlay } from 'tapmesh/overlay'
@@ -18,11 +18,11 @@ if (keyFile === undefined || address === undefined) {
 const overlay = await openOverlay({ address, subnet: '10.9.0.0/16', key: readFileSync(keyFile) })
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void overlay.close().then(() => process.exit()))
 overlay.watch(event => {
-  if (event.type === 'peer') console.log(`peer ${event.peer.name} is ${event.peer.state}`)
+  if (event.type === 'peer') console.log(`peer ${event.peer.name} is ${event.peer.state}, tunnel ${event.peer.tunnel}`)
   else if (event.type === 'vip') console.log(`VIP ${event.vip.address} -> ${event.vip.backends.join(' ')}`)
   else if (event.type !== 'endpoint') console.error(event)
 })
-await overlay.join(seeds)
+await overlay.join(seeds, { timeoutMs: 300_000 }) // waits for another seed, which may start later
 
 // Two network namespaces, each with a TAP as its eth0. Their addresses end like the host's.
 const n = address.split('.')[3]

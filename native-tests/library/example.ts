@@ -14,15 +14,14 @@ export async function startExample(lab: Lab, path: string): Promise<Running[]> {
     writeFileSync(lab.path(node, KEY_FILE), key, { mode: 0o600 })
     // The shell prints the PID within the host, which the program then takes over.
     const running = lab.start(node, 'sh', '-c', 'echo $$ && exec "$@"', 'sh', process.execPath, path, KEY_FILE,
-      `192.168.56.${11 + index}`, '192.168.56.11')
+      `192.168.56.${11 + index}`, '192.168.56.11', '192.168.56.12')
     let hasEnded = false
     void running.ended.then(() => hasEnded = true)
     await until(`the example is ready on ${node}`, () => hasEnded || running.stdout.includes('ready:'))
     if (hasEnded) throw new Error(`the example has ended on ${node}: ${running.stdout}${running.stderr}`)
     return running
   }
-  const [first, ...others] = lab.nodes
-  return [await start(first!, 0), ...await Promise.all(others.map((node, index) => start(node, index + 1)))]
+  return Promise.all(lab.nodes.map(start))
 }
 
 export async function signalExample(lab: Lab, node: string, running: Running, signal: string): Promise<number> {
