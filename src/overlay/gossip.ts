@@ -76,6 +76,8 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order' | 'hasOldLimits'>
   store: Readonly<{ epoch: number; restored: Restored | null; save(change: Persist): void; sync(): Promise<void> }>
   /** Announces that it responds to the queries of library/queries.ts. */
   acceptsQueries?: true
+  /** Members leave in order to restart. A seed may have no seeds of its own, so the others keep calling it. */
+  recallsLeftSeeds?: true
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -140,13 +142,15 @@ export class ClusterNode {
     this.#held = new HeldMessages({ clock, sync: () => parts.store.sync(), send: message => this.send(...message) })
     this.#epoch = epoch
     const random = makeRandom(randomInt(2 ** 32))
+    const { keepAliveTimings, timings } = failureDetectionTimings(parts.failureDetectionMultiplier ?? 1)
     this.mesh = new Mesh({
       nowMs: clock.nowMs(), random, randomOctets: makeNonces(), gcm: reusedGcm, name, address,
       epoch, meta: this.#meta(address.host, localHost), label, keys,
       localHost, localHostOf: meta => decodeMeta(meta)?.local, host6Of: meta => decodeMeta(meta)?.ip6,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
       hasKeepAlive: member => decodeMeta(member.meta) !== null,
-      ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
+      keepAliveTimings,
+      timings: parts.recallsLeftSeeds ? { ...timings, reconnectLeftSeedMs: timings.leftKeepMs } : timings,
     })
     const limited = (sentence: string) => new RateLimitedLog(parts.log, clock, sentence)
     this.#crowded = limited('gossip connection limit reached, mostly by one source address')

@@ -5,6 +5,7 @@ import type { SwimEffect } from './events.ts'
 import { EXCHANGES_MAX } from './exchanges.ts'
 import { BURST_JOINS, CATCH_UP_MS, protocolMismatch } from './sync.ts'
 import { at, alive, Bench, dead, pushed } from './swim.test-kit.ts'
+import { LAN_TIMINGS, type SwimTimings } from './timings.ts'
 
 type Exchange = Extract<SwimEffect, { type: 'exchange' }>
 const NO_STATE = new Uint8Array(0)
@@ -194,17 +195,25 @@ test('one dead member is called, again and again', t => {
   t.true(count > 3500 && count <= 3600, `${count} calls in an hour`)
 })
 
-test('a seed that has left is called as promptly as a dead member, and other members that have left are not', t => {
-  const bench = new Bench([['a', 2, 5], ['seed', 8, 5], ['x', 9, 5]])
+/** The hosts that are called within 20 s after a seed and another member have left. */
+function calledAfterLeaving(timings: SwimTimings): string[] {
+  const bench = new Bench([['a', 2, 5], ['seed', 8, 5], ['x', 9, 5]], { timings })
   bench.step({ type: 'join', seeds: [at(8)] })
   for (const call of calls(bench)) answer(bench, call, [])
   bench.hear(at(8), dead('seed', 5, 'seed'))
   bench.hear(at(9), dead('x', 5, 'x'))
-  t.deepEqual([bench.state('seed'), bench.state('x')], ['left', 'left'])
   bench.runFor(20_000, true)
-  const hosts = calls(bench).map(({ to }) => to.host)
+  return calls(bench).map(({ to }) => to.host)
+}
+
+test('with reconnectLeftSeedMs, a seed that has left is called like a dead member, and other members are not', t => {
+  const hosts = calledAfterLeaving({ ...LAN_TIMINGS, reconnectLeftSeedMs: 60_000 })
   t.true(hosts.filter(host => host === at(8).host).length >= 5)
   t.false(hosts.includes(at(9).host))
+})
+
+test('by default, a seed that has left is not called every second', t => {
+  t.true(calledAfterLeaving(LAN_TIMINGS).filter(host => host === at(8).host).length <= 1)
 })
 
 test('in a large cluster all members together call the dead, not each of them', t => {

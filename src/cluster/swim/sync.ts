@@ -176,15 +176,13 @@ export class Sync {
     this.#exchange(member.address, false, timings.streamTimeoutMs, () => {})
   }
 
-  /**
-   * All members together call one dead member about once per interval. A seed that has left counts as dead: it may
-   * restart without seeds of its own, and then cannot call anyone.
-   */
+  /** All members together call one dead member about once per interval. See also `reconnectLeftSeedMs`. */
   #reconnect(): void {
     const { memberAddressOf, members, nowMs, random, timers, timings } = this.#context
     timers.set('reconnect', nowMs + timings.reconnectIntervalMs, () => this.#reconnect())
-    const seeds = new Set(this.#seeds.map(seed => members.at(memberAddressOf(seed))))
-    const dead = members.others(member => member.state === 'dead' || (member.state === 'left' && seeds.has(member)))
+    const isAwaitedSeed = (member: Member) => nowMs - member.stateSinceMs < timings.reconnectLeftSeedMs
+      && this.#seeds.some(seed => members.at(memberAddressOf(seed)) === member)
+    const dead = members.others(member => member.state === 'dead' || (member.state === 'left' && isAwaitedSeed(member)))
     if (dead.length === 0) return
     const alive = 1 + members.others(member => !isGone(member)).length
     if (pick(random, alive) >= dead.length) return

@@ -27,6 +27,8 @@ export type SwimTimings = Readonly<{
   /** One member that failed is called, again and again. */
   reconnectIntervalMs: number
   reconnectTimeoutMs: number
+  /** For this long, a seed that has left is called like a member that failed. A daemon that leaves does not return. */
+  reconnectLeftSeedMs: number
   /** Seeds are called when nobody else is alive, and less often those that are no members. */
   seedIntervalMs: number
   foreignSeedIntervalMs: number
@@ -66,6 +68,7 @@ export const LAN_TIMINGS: SwimTimings = Object.freeze({
   youngGossipIntervalMs: 50,
   reconnectIntervalMs: 1000,
   reconnectTimeoutMs: 2000,
+  reconnectLeftSeedMs: 0,
   seedIntervalMs: 10_000,
   foreignSeedIntervalMs: 60_000,
   leaveMs: 600,
