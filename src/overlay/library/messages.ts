@@ -32,6 +32,7 @@ export type Notice =
   | Readonly<{ type: 'error'; error: SentError; isFatal: boolean }>
   | Readonly<{ type: 'log'; entry: LogEntry }>
 export type Result = Readonly<{ type: 'result'; id: number; value?: unknown; error?: SentError }>
+export type FromThread = Result | Readonly<{ type: 'notices'; notices: readonly Notice[] }>
 
 /** @param fallback the code of an error that has none of the documented ones */
 export function encodeError(thrown: unknown, fallback: ErrorCode): SentError {

@@ -3,7 +3,7 @@
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { threadExecArgv } from '../workers/exec-argv.ts'
-import { type Call, closedError, copyArgument, decodeError, type Method, type Notice, type Result, subjectOf,
+import { type Call, closedError, copyArgument, decodeError, type FromThread, type Method, type Notice, subjectOf,
   type ThreadData, type ToThread, WORD_HAS_COUNTERS, WORD_HAS_ENDED, WORD_UNREAD, WORDS } from './messages.ts'
 import type { Endpoint, Overlay, OverlayError, OverlayEvent, OverlayOptions, Peer, Vip } from './types.ts'
 
@@ -167,22 +167,26 @@ export class OverlayProxy implements Overlay {
     this.#thread.postMessage(message)
   }
 
-  #receive(message: Notice | Result): void {
+  #receive(message: FromThread): void {
     if (message.type === 'result') {
       const { reject, resolve } = this.#pending.get(message.id)!
       this.#pending.delete(message.id)
       return message.error === undefined ? resolve(message.value) : reject(decodeError(message.error))
     }
-    Atomics.sub(this.#words, WORD_UNREAD, 1)
-    if (message.type === 'log') return queueMicrotask(() => this.#onLog?.(message.entry))
-    if (message.type === 'error') {
-      if (message.isFatal) this.close().catch(() => {}) // the program's own call of close() returns the same promise
-      return this.#emit({ ...message, error: decodeError(message.error) })
+    Atomics.sub(this.#words, WORD_UNREAD, message.notices.length)
+    for (const notice of message.notices) this.#handle(notice)
+  }
+
+  #handle(notice: Notice): void {
+    if (notice.type === 'log') return queueMicrotask(() => this.#onLog?.(notice.entry))
+    if (notice.type === 'error') {
+      if (notice.isFatal) this.close().catch(() => {}) // the program's own call of close() returns the same promise
+      return this.#emit({ ...notice, error: decodeError(notice.error) })
     }
-    if (message.type === 'peer') apply(this.#peers, message, message.peer)
-    else if (message.type === 'endpoint') apply(this.#endpoints, message, message.endpoint)
-    else if (message.type === 'vip') apply(this.#vips, message, message.vip)
-    this.#emit(message)
+    if (notice.type === 'peer') apply(this.#peers, notice, notice.peer)
+    else if (notice.type === 'endpoint') apply(this.#endpoints, notice, notice.endpoint)
+    else if (notice.type === 'vip') apply(this.#vips, notice, notice.vip)
+    this.#emit(notice)
   }
 
   #threadEnded(code: number, cause: Error | undefined): void {
@@ -203,7 +207,7 @@ export class OverlayProxy implements Overlay {
     return structuredClone([...values.values()])
   }
 
-  /** Each listener runs by itself, so an exception in one does not affect the others. */
+  /** Listeners run after the whole message, and each by itself, so an exception in one does not affect the others. */
   #emit(event: OverlayEvent): void {
     for (const listener of this.#listeners) {
       const copy = event.type === 'error' ? event : structuredClone(event)

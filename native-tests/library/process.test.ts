@@ -1,0 +1,26 @@
+// `tapmesh/overlay` as a part of the program's process: what the program observes despite the library's threads, and
+// how the process ends.
+import { useLab } from '../harness/lab.ts'
+import { Program } from './driver.ts'
+
+const IMPORT = `import { openOverlay } from '${import.meta.resolve('tapmesh/overlay')}';`
+const OPEN = "openOverlay({ address: '192.168.56.11', subnet: '10.9.0.0/24', key: Buffer.alloc(32, 1) })"
+const lab = useLab({ nodes: 1, daemons: false })
+
+const moduleUrl = (text: string) => `data:text/javascript,${encodeURIComponent(text)}`
+/** The limit is below the minute for which a packet worker of the daemon may sleep. */
+const run = (script: string, ...options: string[]) =>
+  lab.run('node1', 'timeout', '-sKILL', '45', process.execPath, ...options, '--eval',
+    `import(${JSON.stringify(moduleUrl(script))})`)
+
+lab.test('a listener sees the whole change in the getters', async t => {
+  const program = new Program(lab, 'node1')
+  await program.run('open()')
+  await program.run("overlay.attach('a').then(() => overlay.setVip('10.9.0.100', { backends: ['a'] }))")
+  t.same(await program.run(`(async (seen = []) => {
+    overlay.watch(() => seen.push([overlay.endpoints().length, overlay.vips()[0].backends.length]));
+    await overlay.detach('a');
+    return seen })()`), [[0, 0], [0, 0]])
+  await program.run('overlay.close()')
+  await program.kill()
+})
