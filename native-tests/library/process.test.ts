@@ -24,3 +24,10 @@ lab.test('a listener sees the whole change in the getters', async t => {
   await program.run('overlay.close()')
   await program.kill()
 })
+
+lab.test("an error's stack includes the program's call", async t => {
+  const { stdout } = await run(`${IMPORT} await using overlay = await ${OPEN}
+    async function detachNothing() { await overlay.detach('none') }
+    await detachNothing().catch(error => console.log(error.stack))`)
+  t.match(stdout, /^NotFoundError: namespace "none" is not attached[^]*at detachNothing/)
+})

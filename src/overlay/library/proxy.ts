@@ -13,7 +13,8 @@ const EXIT_WAIT_MS = 60_000
 /** V8 would grow it to tens of megabytes, but the control thread makes little garbage. */
 const YOUNG_GENERATION_MB = 1
 
-type Pending = Readonly<{ name: string; resolve: (value: unknown) => void; reject: (error: Error) => void }>
+/** `caller` has the stack of the program's call, which an error of the control thread lacks. */
+type Pending = Readonly<{ name: string; caller: Error; resolve: (value: unknown) => void; reject: (error: Error) => void }>
 
 let isOpen = false
 /** Peers distinguish the runs of a host by this number: the second of its start. Two opens can share a second. */
@@ -157,9 +158,10 @@ export class OverlayProxy implements Overlay {
 
   #request<Value>(name: string, call: Call): Promise<Value> {
     const id = ++this.#lastId
+    const caller = new Error()
     this.#post({ ...call, id })
     return new Promise((resolve, reject) =>
-      this.#pending.set(id, { name, resolve: resolve as Pending['resolve'], reject })
+      this.#pending.set(id, { name, caller, resolve: resolve as Pending['resolve'], reject })
     )
   }
 
@@ -169,9 +171,11 @@ export class OverlayProxy implements Overlay {
 
   #receive(message: FromThread): void {
     if (message.type === 'result') {
-      const { reject, resolve } = this.#pending.get(message.id)!
+      const { caller, reject, resolve } = this.#pending.get(message.id)!
       this.#pending.delete(message.id)
-      return message.error === undefined ? resolve(message.value) : reject(decodeError(message.error))
+      if (message.error === undefined) return resolve(message.value)
+      const stack = `${message.error.stack}${String(caller.stack).replace(/^.*/, '')}`
+      return reject(decodeError({ ...message.error, stack }))
     }
     Atomics.sub(this.#words, WORD_UNREAD, message.notices.length)
     for (const notice of message.notices) this.#handle(notice)
