@@ -31,3 +31,9 @@ lab.test("an error's stack includes the program's call", async t => {
     await detachNothing().catch(error => console.log(error.stack))`)
   t.match(stdout, /^NotFoundError: namespace "none" is not attached[^]*at detachNothing/)
 })
+
+lab.test('a listener of the exit event can read the counters', async t => {
+  t.has(await run(`${IMPORT} const overlay = await ${OPEN}
+    process.on('exit', () => console.log(overlay.counters().drops.unknown_vtep))
+    process.exit()`), { code: 0, stdout: '0\n' })
+})

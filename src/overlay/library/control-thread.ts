@@ -45,6 +45,7 @@ async function run(call: Call): Promise<unknown> {
 
 /** Ends only this thread. If the overlay is open, earlier listeners delete its namespaces and stop the packet worker. */
 function exit(): void {
+  countersPort.postMessage(host?.counters())
   process.once('exit', () => raise(WORD_HAS_ENDED))
   process.exit()
 }

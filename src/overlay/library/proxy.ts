@@ -32,6 +32,8 @@ export class OverlayProxy implements Overlay {
   readonly #peers = new Map<string, Peer>()
   readonly #endpoints = new Map<string, Endpoint>()
   readonly #vips = new Map<string, Vip>()
+  /** For the listeners of the process's `exit` event that run after the control thread has ended. */
+  #finalCounters: ReturnType<Overlay['counters']> | undefined
   #lastId = 0
   #closing: Promise<void> | undefined
 
@@ -45,6 +47,7 @@ export class OverlayProxy implements Overlay {
     const atExit = (): void => {
       this.#post({ type: 'exit' })
       Atomics.wait(this.#words, WORD_HAS_ENDED, 0, EXIT_WAIT_MS)
+      this.#finalCounters = receiveMessageOnPort(this.#counters.port1)?.message
     }
     let cause: Error | undefined
     process.once('exit', atExit)
@@ -120,6 +123,7 @@ export class OverlayProxy implements Overlay {
   /** Counters change with every packet, so there is no copy: it blocks until the control thread has read them. */
   counters(): ReturnType<Overlay['counters']> {
     this.#checkOpen('counters')
+    if (this.#finalCounters !== undefined) return structuredClone(this.#finalCounters)
     const { port1 } = this.#counters
     while (receiveMessageOnPort(port1) !== undefined) continue // of a call that timed out
     Atomics.store(this.#words, WORD_HAS_COUNTERS, 0)
