@@ -37,3 +37,14 @@ lab.test('a listener of the exit event can read the counters', async t => {
     process.on('exit', () => console.log(overlay.counters().drops.unknown_vtep))
     process.exit()`), { code: 0, stdout: '0\n' })
 })
+
+lab.test('the process can end while a worker thread has an open overlay', async t => {
+  const worker = moduleUrl(`${IMPORT} import { parentPort } from 'node:worker_threads'
+    await ${OPEN}
+    parentPort.postMessage('open')`)
+  for (const ending of ['process.exit()', 'worker.terminate()']) {
+    t.has(await run(`import { Worker } from 'node:worker_threads'
+      const worker = new Worker(new URL(${JSON.stringify(worker)})).once('message', () => ${ending})`),
+      { code: 0, stderr: '' }, ending)
+  }
+})

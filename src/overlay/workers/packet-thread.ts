@@ -120,7 +120,8 @@ function openPorts(): Underlay {
 
 function run(): void {
   for (;;) {
-    const woken = breathe(plane, epoll, faults.waitMs(priority.waitMs(longestWaitMs(plane))))
+    const sleepMs = Math.min(longestWaitMs(plane), spec.sleepMsMax)
+    const woken = breathe(plane, epoll, faults.waitMs(priority.waitMs(sleepMs)))
     const frames = plane.counters[COUNT_TAP_IN]! + plane.counters[COUNT_UNDERLAY_IN]! | 0
     priority.update(plane.nowMs, frames, ring.flowBits)
     epoll.maySpin = !priority.isRealtime

@@ -1,5 +1,5 @@
 // The control side of one packet worker: starts its thread, updates its tables, asks it, stops it.
-import { Worker } from 'node:worker_threads'
+import { isMainThread, Worker } from 'node:worker_threads'
 import { TapmeshError } from '../../base/errors.ts'
 import type { TapFeatures } from '../../kernel/device/features.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
@@ -58,6 +58,7 @@ export type WorkerSpec = PlaneSpec & {
   worker: number
   workers: number
   wakeFd: number
+  sleepMsMax: number
   counters: Counters
   /** The lists by which the workers tell each other what they learned; none for one worker. */
   news: SharedArrayBuffer[]
@@ -155,6 +156,8 @@ export class PacketThread {
 /** Node.js waits for its threads when the process exits, and cannot interrupt one that sleeps in epoll. */
 const running = new Set<PacketWorker>()
 const stopAtExit = (): void => running.forEach(worker => worker.send({ type: 'stop' }))
+/** Any thread but the main one can be terminated without an `exit` event, so its workers must wake by themselves. */
+const SLEEP_MS_MAX = isMainThread ? 60_000 : 1000
 
 export class PacketWorker {
   readonly counters: Counters
@@ -189,9 +192,9 @@ export class PacketWorker {
   }
 
   /** Start the thread and wait until it serves. It reads its sockets and owns its descriptors. */
-  static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
+  static async start(given: Omit<WorkerSpec, 'wakeFd' | 'sleepMsMax' | 'counters'>,
     onPortDead: OnPortDead, waiting?: PacketThread): Promise<PacketWorker> {
-    const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
+    const spec = { ...given, wakeFd: makeWake(), sleepMsMax: SLEEP_MS_MAX, counters: makeCounters() }
     if (spec.realtimePercent > 0) listenForAlarms()
     const started = waiting ?? new PacketThread(spec)
     const worker = new PacketWorker(started, spec)
