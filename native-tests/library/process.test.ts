@@ -48,3 +48,10 @@ lab.test('the process can end while a worker thread has an open overlay', async 
       { code: 0, stderr: '' }, ending)
   }
 })
+
+lab.test('a preloaded module that opens an overlay in every thread is refused', async t => {
+  const preload = moduleUrl(`${IMPORT} process.env.DEPTH += 'x'
+    if (process.env.DEPTH.endsWith('xxxx')) throw new Error('threads start each other')
+    await ${OPEN}`)
+  t.match(await run('', '--import', preload), { code: 1, stderr: /preloaded module .* isMainThread/ })
+})

@@ -1,6 +1,6 @@
 // The `Overlay` that the program holds. It passes each call to the OverlayHost in the control thread, and keeps a copy
 // of the peers, endpoints and VIPs for the synchronous getters. It imports little: each thread loads its own modules.
-import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { MessageChannel, receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
 import { ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { threadExecArgv } from '../workers/exec-argv.ts'
 import { type Call, closedError, copyArgument, decodeError, type FromThread, type Method, type Notice, subjectOf,
@@ -40,9 +40,9 @@ export class OverlayProxy implements Overlay {
   private constructor(onLog: OverlayOptions['onLog']) {
     this.#onLog = onLog
     lastEpoch = Math.max(lastEpoch + 1, Math.floor(Date.now() / 1000))
-    const workerData: ThreadData = { words: this.#words, countersPort: this.#counters.port2, epoch: lastEpoch }
-    const thread = this.#thread = new Worker(new URL('./control-thread.ts', import.meta.url), { workerData,
-      transferList: [workerData.countersPort], execArgv: threadExecArgv(),
+    const data: ThreadData = { isTapmeshControl: true, words: this.#words, countersPort: this.#counters.port2, epoch: lastEpoch }
+    const thread = this.#thread = new Worker(new URL('./control-thread.ts', import.meta.url), { workerData: data,
+      transferList: [data.countersPort], execArgv: threadExecArgv(),
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB } })
     const atExit = (): void => {
       this.#post({ type: 'exit' })
@@ -62,6 +62,12 @@ export class OverlayProxy implements Overlay {
   }
 
   static async open(options: OverlayOptions): Promise<Overlay> {
+    // Threads inherit --import and --require, so each control thread would start another.
+    if (workerData?.isTapmeshControl === true) {
+      throw new UsageError(
+        "openOverlay: a preloaded module also runs in the library's threads; open the overlay only if isMainThread",
+      )
+    }
     if (isOpen) {
       throw new ConflictError(
         'this process already has an open overlay; await its close() first, or use another process',
