@@ -1,6 +1,7 @@
 import test from 'ava'
 import { ConflictError, TapmeshError } from '../../base/errors.ts'
 import { copyArgument, decodeError, encodeError } from './messages.ts'
+import { ATTACH_OPTIONS, DRAIN_OPTIONS, ENDPOINT_FILTER, OPEN_OPTIONS, VIP_OPTIONS, WAIT_OPTIONS } from './options.ts'
 
 const send = (error: unknown) => decodeError(structuredClone(encodeError(error, 'TM_KERNEL')))
 
@@ -21,4 +22,12 @@ test('arguments that a message cannot carry are copied', t => {
   t.is((copyArgument(Buffer.from('key')) as Uint8Array).buffer.byteLength, 3)
   options.self = options
   t.notThrows(() => structuredClone(copyArgument(options)))
+})
+
+test('each option can be a getter of a class, whose other getters are not options', t => {
+  const schemas = [ATTACH_OPTIONS, DRAIN_OPTIONS, ENDPOINT_FILTER, OPEN_OPTIONS, VIP_OPTIONS, WAIT_OPTIONS]
+  for (const name of schemas.flatMap(({ shape }) => Object.keys(shape))) {
+    const prototype = Object.create(null, { [name]: { get: () => 1 }, other: { get: () => 2 } })
+    t.deepEqual(copyArgument(Object.create(prototype)), { [name]: 1 })
+  }
 })

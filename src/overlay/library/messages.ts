@@ -11,6 +11,10 @@ export const WORDS = 3
 
 /** Deeper than any option. */
 const ARGUMENT_DEPTH_MAX = 4
+/** An option can be a getter of a class, which `for … in` skips. options.ts is too large for the program's thread. */
+const OPTION_NAMES = ['address', 'subnet', 'key', 'name', 'vni', 'vxlanPort', 'gossipPort', 'mtu',
+  'failureDetectionMultiplier', 'staticPeers', 'onLog', 'timeoutMs', 'host', 'namespace', 'pid', 'path', 'existing',
+  'interface', 'backends', 'scheduler']
 const CODES: Readonly<Record<ErrorCode, true>> = { TM_USAGE: true, TM_ABSENT: true, TM_CONFLICT: true,
   TM_NOT_FOUND: true, TM_UNREACHABLE: true, TM_TIMEOUT: true, TM_LIMIT: true, TM_CLOSED: true, TM_KERNEL: true,
   TM_PLANE: true }
@@ -52,9 +56,9 @@ export function copyArgument(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return Uint8Array.from(value) // a Buffer would bring its whole pool
   if (Array.isArray(value)) return Array.from(value, item => copyArgument(item, depth + 1))
-  const copy: Record<string, unknown> = {}
-  for (const key in value) copy[key] = copyArgument((value as typeof copy)[key], depth + 1)
-  return copy
+  const keys = new Set(OPTION_NAMES.filter(key => key in value))
+  for (const key in value) keys.add(key)
+  return Object.fromEntries(Array.from(keys, key => [key, copyArgument(Reflect.get(value, key), depth + 1)]))
 }
 
 /** What a notice is about. */
