@@ -286,7 +286,7 @@ export class OverlayHost {
         return isKnown
       },
     })
-    this.#waits = new Waits({ name, gossip, directory, queries, closing: this.#abort.signal })
+    this.#waits = new Waits({ name, clock, gossip, directory, queries, closing: this.#abort.signal })
     this.#updateSoon()
     tunnel.failed.catch(error => {
       this.#failure.abort()

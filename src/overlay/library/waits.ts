@@ -1,11 +1,12 @@
 // The calls that wait for other hosts. They only read, so they run beside the changes and do not hold them up.
-import { sleep, systemClock as clock } from '../../base/clock.ts'
+import { type Clock, sleep } from '../../base/clock.ts'
 import { ConflictError, LimitError, TapmeshError } from '../../base/errors.ts'
+import { settlesWithin } from '../../base/promises.ts'
 import { formatMeshAddress, type MeshAddress, sameAddress } from '../../cluster/mesh/address.ts'
 import type { ClusterNode } from '../gossip.ts'
 import type { Directory } from './directory.ts'
 import { closedError } from './messages.ts'
-import type { Queries } from './queries.ts'
+import { type Queries, RESEND_MS } from './queries.ts'
 import type { Endpoint, EndpointFilter } from './types.ts'
 
 export const WAITS_MAX = 4096
@@ -14,7 +15,7 @@ const POLL_MS = 20
 const QUERY_POLL_MS = 100
 
 type Parts = Readonly<
-  { name: string; gossip: ClusterNode; directory: Directory; queries: Queries; closing: AbortSignal }
+  { name: string; clock: Clock; gossip: ClusterNode; directory: Directory; queries: Queries; closing: AbortSignal }
 >
 
 export class Waits {
@@ -68,33 +69,37 @@ export class Waits {
   async forDrain(namespace: string, address: string, timeoutMs: number, isBalancedHere: () => boolean): Promise<void> {
     const { directory, name, queries } = this.#parts
     const done = new Set<string>()
-    let busy: string[] = []
+    const busyPeers = () => directory.peerNames('alive', 'suspect').filter(peer => !done.has(peer))
+    const busyHosts = () => [...isBalancedHere() ? [name] : [], ...busyPeers()]
     const isDrained = await this.#poll('drain', QUERY_POLL_MS, timeoutMs, async () => {
-      const peers = directory.peerNames('alive', 'suspect').filter(peer => !done.has(peer))
-      await Promise.all(peers.map(async peer => {
+      await Promise.all(busyPeers().map(async peer => {
         if (['no', 'unsupported'].includes(await queries.ask(peer, 'balances', address))) done.add(peer)
       }))
-      busy = [...isBalancedHere() ? [name] : [], ...peers.filter(peer => !done.has(peer))]
-      return busy.length === 0 || undefined
+      return busyHosts().length === 0 || undefined
     })
-    if (isDrained) return
+    const busy = busyHosts()
+    if (isDrained || busy.length === 0) return
     throw new TapmeshError('TM_TIMEOUT',
       `drain: namespace "${namespace}" may still have connections from ${busy.join(', ')} after ${timeoutMs} ms; `
         + 'call drain() again, or detach() to break them', { namespace })
   }
 
-  /** Returns the first result of `attempt`, or undefined if one that starts after the timeout has none. */
+  /** Returns the first result of `attempt`, or undefined after the timeout. Each attempt has time for one round trip. */
   async #poll<Value>(call: string, pollMs: number, timeoutMs: number,
     attempt: () => Value | undefined | Promise<Value | undefined>): Promise<Value | undefined> {
     if (this.#count >= WAITS_MAX)
       throw new LimitError(`${call}: ${WAITS_MAX} calls are already waiting; await some first`)
+    const { clock, closing } = this.#parts
     const endMs = clock.nowMs() + timeoutMs
     this.#count += 1
     try {
       for (;;) {
         const isLast = clock.nowMs() >= endMs
-        const result = await attempt()
-        if (this.#parts.closing.aborted) throw closedError(call)
+        const attempted = Promise.resolve(attempt())
+        const isInTime = await settlesWithin(attempted, Math.max(endMs - clock.nowMs(), RESEND_MS), clock)
+        if (closing.aborted) throw closedError(call)
+        if (!isInTime) return undefined
+        const result = await attempted
         if (result !== undefined || isLast) return result
         await sleep(clock, pollMs)
       }
