@@ -24,8 +24,8 @@ async function serve(node: string, namespace: string): Promise<void> {
 }
 
 /** One connection from node1 to the VIP. */
-function connect(): { ask(): Promise<string>; close(): Promise<unknown> } {
-  const client = script('node1', 'client', `const socket = net.connect(7, '${VIP}'); socket.pipe(process.stdout)
+function connect(namespace = 'client'): { ask(): Promise<string>; close(): Promise<unknown> } {
+  const client = script('node1', namespace, `const socket = net.connect(7, '${VIP}'); socket.pipe(process.stdout)
     process.stdin.on('data', data => String(data) === 'end' ? socket.end() : socket.write(data))
     socket.on('close', () => process.exit())`)
   let count = 0
@@ -107,6 +107,17 @@ lab.test("a backend that leaves a VIP keeps another host's connection, and drain
   t.equal(await askOnce(), 'new')
   t.equal(await connection.ask(), 'old')
   await Promise.all([two.run(`overlay.drain('old', ${LONG})`), connection.close()])
+})
+
+lab.test('drain() does not wait for a client that was detached with an open connection', async t => {
+  await one.run("overlay.attach('leaver')")
+  await one.run(`overlay.waitForEndpoint({ namespace: 'new' }, ${LONG})`)
+  t.equal(await connect('leaver').ask(), 'new')
+  await one.run("overlay.detach('leaver')")
+  await two.run(`overlay.drain('new', ${LONG})`)
+  await one.until('overlay.vips()[0].backends.length === 0')
+  await two.run(`overlay.setVip('${VIP}', { backends: ['new'] })`)
+  await one.until('overlay.vips()[0].backends.length === 1')
 })
 
 lab.test('drain() takes a backend out of its VIP, and a removed VIP keeps its connections', async t => {

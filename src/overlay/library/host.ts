@@ -342,7 +342,7 @@ export class OverlayHost {
     if (this.#draining.isEmpty) return
     await this.#draining.sweep(async () => {
       await this.#caughtUp()
-      return backendsInUse(this.#tunnel.datapath.flows, this.#forwarding.placedServices)
+      return backendsInUse(this.#tunnel.datapath.flows, this.#forwarding)
     })
     if (this.#closing === undefined) this.#publish()
   }
