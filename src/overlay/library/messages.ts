@@ -19,7 +19,9 @@ const CODES: Readonly<Record<ErrorCode, true>> = { TM_USAGE: true, TM_ABSENT: tr
   TM_NOT_FOUND: true, TM_UNREACHABLE: true, TM_TIMEOUT: true, TM_LIMIT: true, TM_CLOSED: true, TM_KERNEL: true,
   TM_PLANE: true }
 
-export type ThreadData = Readonly<{ isTapmeshControl: true; words: Int32Array; countersPort: MessagePort; epoch: number }>
+export type ThreadData = Readonly<
+  { isTapmeshControl: true; words: Int32Array; countersPort: MessagePort; epoch: number }
+>
 export type Method = 'join' | 'attach' | 'detach' | 'setVip' | 'removeVip' | 'drain' | 'waitForEndpoint'
 export type LogEntry = Parameters<NonNullable<OverlayOptions['onLog']>>[0]
 

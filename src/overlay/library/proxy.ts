@@ -14,7 +14,9 @@ const EXIT_WAIT_MS = 60_000
 const YOUNG_GENERATION_MB = 1
 
 /** `caller` has the stack of the program's call, which an error of the control thread lacks. */
-type Pending = Readonly<{ name: string; caller: Error; resolve: (value: unknown) => void; reject: (error: Error) => void }>
+type Pending = Readonly<
+  { name: string; caller: Error; resolve: (value: unknown) => void; reject: (error: Error) => void }
+>
 
 let isOpen = false
 /** Peers distinguish the runs of a host by this number: the second of its start. Two opens can share a second. */
@@ -40,7 +42,8 @@ export class OverlayProxy implements Overlay {
   private constructor(onLog: OverlayOptions['onLog']) {
     this.#onLog = onLog
     lastEpoch = Math.max(lastEpoch + 1, Math.floor(Date.now() / 1000))
-    const data: ThreadData = { isTapmeshControl: true, words: this.#words, countersPort: this.#counters.port2, epoch: lastEpoch }
+    const data: ThreadData = { isTapmeshControl: true, words: this.#words, countersPort: this.#counters.port2,
+      epoch: lastEpoch }
     const thread = this.#thread = new Worker(new URL('./control-thread.ts', import.meta.url), { workerData: data,
       transferList: [data.countersPort], execArgv: threadExecArgv(),
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB } })
