@@ -219,7 +219,7 @@ export async function startBoth(t: ExecutionContext, hosts = ['node1', 'node2'],
               get: (_, name) => (name === 'clusterVolumes' ? clusterVolumes : client[name as 'status']),
             }), progress: report }
           return [node,
-            await OPERATIONS[operation](host, request as never).catch(error => failed.abort(error))] as const
+            await (await OPERATIONS[operation]())(host, request as never).catch(error => failed.abort(error))] as const
         }))
         failed.signal.throwIfAborted()
         return new Map(results) as never

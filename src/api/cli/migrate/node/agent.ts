@@ -3,19 +3,23 @@ import type { Command } from 'commander'
 import { messageOf } from '../../../../base/errors.ts'
 import { clientOf } from '../../connect.ts'
 import { makeEngine } from '../engine.ts'
-import { checkStart } from './check.ts'
-import { release, takeOver } from './handover.ts'
-import { fetchImages } from './images.ts'
-import { inspect } from './inspect.ts'
-import { copySecrets, relaySecrets } from './secrets.ts'
-import { copyVolumes } from './volumes.ts'
 
-export const OPERATIONS = { inspect, checkStart, fetchImages, copySecrets, relaySecrets, copyVolumes, takeOver,
-  release }
+/** Each loads only its own code, because some run while the services are down. */
+export const OPERATIONS = {
+  inspect: async () => (await import('./inspect.ts')).inspect,
+  checkStart: async () => (await import('./check.ts')).checkStart,
+  fetchImages: async () => (await import('./images.ts')).fetchImages,
+  copySecrets: async () => (await import('./secrets.ts')).copySecrets,
+  relaySecrets: async () => (await import('./secrets.ts')).relaySecrets,
+  copyVolumes: async () => (await import('./volumes.ts')).copyVolumes,
+  takeOver: async () => (await import('./handover.ts')).takeOver,
+  release: async () => (await import('./handover.ts')).release,
+}
 
 export type Operation = keyof typeof OPERATIONS
-export type RequestOf<Name extends Operation> = Parameters<typeof OPERATIONS[Name]>[1]
-export type ResultOf<Name extends Operation> = Awaited<ReturnType<typeof OPERATIONS[Name]>>
+type Work<Name extends Operation> = Awaited<ReturnType<typeof OPERATIONS[Name]>>
+export type RequestOf<Name extends Operation> = Parameters<Work<Name>>[1]
+export type ResultOf<Name extends Operation> = Awaited<ReturnType<Work<Name>>>
 export type Message = Readonly<{ progress?: string; error?: string; result?: unknown }>
 
 export function define(command: Command): void {
@@ -27,7 +31,8 @@ export function define(command: Command): void {
         const { directory } = (await client.tasks()).find(({ name }) => name.startsWith(job))!
         const host = { client, engine: makeEngine(engineSocket), scratch: directory, proc: '/proc',
           progress: (progress: string) => emit({ progress }) }
-        emit({ result: await OPERATIONS[operation](host, JSON.parse(request.join(''))) ?? null })
+        const work = await OPERATIONS[operation]()
+        emit({ result: await work(host, JSON.parse(request.join(''))) ?? null })
       } catch (error) {
         emit({ error: messageOf(error) })
       }

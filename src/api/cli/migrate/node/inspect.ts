@@ -7,7 +7,7 @@ import { needsOf } from '../../../../daemon/diagnostics/firewall/needs.ts'
 import { MIGRATION_LABEL } from '../record.ts'
 import { ANONYMOUS_VOLUME, hasProcess, type Host, listContainers, nameOf, type Port, SERVICE_ID_LABEL,
   volumesOf } from './host.ts'
-import { surveyVolumes, type VolumeReport } from './volumes.ts'
+import { surveyVolumes, type VolumeReport } from './survey.ts'
 
 /** Only the firewall's verdict on it matters, and no packet is sent. */
 const SAMPLE_TASK_ADDRESS = '172.18.0.3'
