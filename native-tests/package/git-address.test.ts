@@ -21,8 +21,8 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 lab.test('a branch of built files is created only once', async t => {
   const make = () => plain(join(ROOT, 'scripts', 'package'), 'git', '--out', repository)
-  t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n$/ })
-  t.match(await make(), { code: 0, stdout: /is up to date\n$/ })
+  t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n.*#release-overlay\n$/ })
+  t.match(await make(), { code: 0, stdout: /^(?:.* is up to date\n){2}$/ })
   const log = await plain('git', '-C', repository, 'log', '--format=%s', 'release')
   t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+(?:-dev)? for npm\n$/)
 })

@@ -29,7 +29,7 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 lab.test('made: JavaScript and types, without tests', async t => {
   await inClone(build, folder)
-  const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-*.tgz', folder)
+  const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-[0-9]*.tgz', folder)
   const files = stdout.trim().split('\n')
   for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/runtime/tasks/task-shim.sh',
     'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin', 'dist/third-party-notices.txt',
@@ -67,7 +67,7 @@ lab.test('JavaScript made in the tree leaves the packages there alone', async t 
 })
 
 lab.test('installed below node_modules, it runs there', async t => {
-  t.match(await inClone(install.join('\n').replace('VERSION', '*'), folder, [`npm_config_prefix=${folder}`,
+  t.match(await inClone(install.join('\n').replace('VERSION', '[0-9]*'), folder, [`npm_config_prefix=${folder}`,
     'npm_config_audit=false', `PATH=${folder}/bin:${process.env['PATH']}`]), versionLine())
   t.match(await plain(command, '--version'), { code: 0, stdout: `${versionLine()}\n` })
   t.ok(readdirSync(join(folder, 'lib/node_modules/tapmesh/dist/.cache')).length > 0, 'it has a compile cache')

@@ -1,4 +1,4 @@
-// `types.ts DIRECTORY` writes the types of the package's exports beside their JavaScript. Of the compiler's
+// `types.ts DIRECTORY MODULE...` writes the types of a package's exports, which are paths below src/. Of the compiler's
 // declaration files, it keeps only those that their types refer to.
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,19 +9,18 @@ import { writeTypesOut } from './plain-types.ts'
 const ROOT = join(import.meta.dirname, '..', '..')
 const COMPILER = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc')
 const COMPILER_TIMEOUT_MS = 300_000
-const ENTRIES = ['api/client.ts', 'overlay/overlay.ts']
 /** A relative module path in a declaration. */
 const MODULE = /(['"])(\.\.?\/[^'"\n]*)\.ts\1/g
 
-const target = process.argv[2]
-if (target === undefined) throw new Error('usage: types.ts DIRECTORY')
+const [target, ...entries] = process.argv.slice(2)
+if (target === undefined || entries.length === 0) throw new Error('usage: types.ts DIRECTORY MODULE...')
 const declared = mkdtempSync(join(tmpdir(), 'tapmesh-types-'))
 try {
   declare(declared)
   const all = new Map(globSync('**/*.d.ts', { cwd: declared }).map(path =>
     [path.replace(/\.d\.ts$/, '.ts'), readFileSync(join(declared, path), 'utf8')]))
   await writeTypesOut(all, join(ROOT, 'src'))
-  const files = new Set(ENTRIES)
+  const files = new Set(entries)
   for (const file of files) {
     const path = join(target, file.replace(/\.ts$/, '.d.ts'))
     const text = all.get(file)!
@@ -44,7 +43,7 @@ function declare(outDir: string): void {
       typeRoots: [join(ROOT, 'node_modules', '@types')],
     },
     include: [],
-    files: [...ENTRIES, 'wire/webassembly.d.ts'].map(file => join(ROOT, 'src', file)),
+    files: [...entries, 'wire/webassembly.d.ts'].map(file => join(ROOT, 'src', file)),
   }))
   execFileSync(process.execPath, [COMPILER, '--project', config],
     { stdio: ['ignore', 'inherit', 'inherit'], timeout: COMPILER_TIMEOUT_MS })

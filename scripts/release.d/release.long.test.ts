@@ -16,6 +16,7 @@ const logged = (name: string): string =>
   `#!/bin/sh\necho "${name} $*" >>.git/calls\n[ ! -e .git/before-${name} ] || . .git/before-${name}\n`
 const PACKAGE = `${logged('package')}
 version=$(sed -n 's/^  "version": "\\(.*\\)",$/\\1/p' package.json)
+[ "$2" != --library ] || exec tar -czf "$4/tapmesh-overlay-$version.tgz" package.json
 umask 022 && rm -rf .git/tree && mkdir -p .git/tree/DEBIAN "\${5:-$3}"
 for file in cap/build/Release/cap.node \${second-raw-socket/build/Release/raw.node}; do
   install -D /dev/null .git/tree/$file
@@ -61,7 +62,7 @@ class Project extends ScratchRepository {
 const withDpkg = spawnSync('dpkg-deb', ['--version']).status === 0 ? test : test.skip
 const RELEASED = ['Start version 1.2.1-dev', 'Release 1.2.0 (tag: v1.2.0)', 'Change']
 const TESTS = 'test --release --resume'
-const BUILDS = ['package deb', 'package deb', 'package npm']
+const BUILDS = ['package deb', 'package deb', 'package npm', 'package npm']
 
 test('every file that has the version of the tree has the same one', t => {
   for (const [path, text] of Object.entries(versionEdits(readOwn, ownManifest().version))) {
@@ -92,7 +93,8 @@ withDpkg('a release is tested, committed, packaged and tagged, and the next vers
   const options = { cwd: join(project.root, 'dist/packages/1.2.0'), env: { LC_ALL: 'C' }, encoding: 'utf8' } as const
   t.like(spawnSync('sha256sum', ['--check', 'SHA256SUMS'], options), {
     status: 0,
-    stdout: 'tapmesh_1.2.0_amd64.deb: OK\ntapmesh_1.2.0_arm64.deb: OK\ntapmesh-1.2.0.tgz: OK\n',
+    stdout: 'tapmesh_1.2.0_amd64.deb: OK\ntapmesh_1.2.0_arm64.deb: OK\ntapmesh-1.2.0.tgz: OK\n'
+      + 'tapmesh-overlay-1.2.0.tgz: OK\n',
   })
   t.regex(project.release('1.2.0').stderr, /^release: version 1\.2\.0 is not later than 1\.2\.1-dev/)
   t.regex(project.release('1.3.0').stderr, /^release: CHANGELOG\.md has no entries/)

@@ -56,10 +56,12 @@ function testAndCommit(checkout: Checkout, version: string, subject: string): vo
 function buildPackages(checkout: Checkout, version: string, directory: string): void {
   const complete = join(checkout.root, directory)
   const partial = `${complete}.partial`
+  const library = `tapmesh-overlay-${version}.tgz`
   const builds = {
     [`tapmesh_${version}_amd64.deb`]: ['deb', '--arch', 'amd64'],
     [`tapmesh_${version}_arm64.deb`]: ['deb', '--arch', 'arm64'],
     [`tapmesh-${version}.tgz`]: ['npm'],
+    [library]: ['npm', '--library'],
   }
   for (const path of [complete, partial]) rmSync(path, { recursive: true, force: true })
   let sums = ''
@@ -69,7 +71,7 @@ function buildPackages(checkout: Checkout, version: string, directory: string): 
       if (!checkout.run('scripts/package', ...args, '--out', partial) || !existsSync(join(partial, name))) {
         throw new Error(`scripts/package did not build ${name}; fix the cause above and run this again`)
       }
-      requireAddons(join(partial, name))
+      if (name !== library) requireAddons(join(partial, name))
       sums += `${createHash('sha256').update(readFileSync(join(partial, name))).digest('hex')}  ${name}\n`
     }
   })

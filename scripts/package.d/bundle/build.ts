@@ -1,19 +1,18 @@
 // Bundles a program, and each thread and process that it starts. An entry point NAME.ts becomes NAME.bundle and its
 // launcher, NAME.cjs. A bundle is split into chunks at every import(), so it loads no more code than the source does.
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { build, type BuildOptions, type Metafile, type OutputFile, transformSync } from 'esbuild'
 import { toChunkFunction } from './chunk-function.ts'
 import { type Chunk, type Extent, type Index, INDEX_OFFSET } from './format.ts'
+import { writeNotices } from './notices.ts'
 import { encodeLines } from './source-lines.ts'
 import { decodeMappings } from './source-map.ts'
-import { adaptSources } from './sources.ts'
+import { adaptSources, LAUNCHED } from './sources.ts'
 
 /** Loaded from node_modules: koffi finds its addon by its own path, and few daemons log to a terminal. */
 const EXTERNAL = ['koffi', 'pino-pretty']
-const LICENSE = /^(?:licen[cs]e|notice|copying)/i
-const NOTICES = 'third-party-notices.txt'
 /** Node prints the line of an uncaught exception, and source-lines.ts limits the columns. */
 const LINE_LENGTH = 200
 const COMMON = { bundle: true, platform: 'node', target: 'node24', logLevel: 'silent' } satisfies BuildOptions
@@ -39,7 +38,7 @@ export async function writeBundles({ cache, dist, main, root }: BundleOptions): 
       ...COMMON, absWorkingDir: root, entryPoints: [`src/${entryPoint}`], external: EXTERNAL, format: 'esm',
       splitting: true, minifySyntax: true, legalComments: 'none', conditions: [], preserveSymlinks: true,
       banner: { js: '//' }, sourcemap: 'external', sourcesContent: false, outdir: '.', write: false, metafile: true,
-      plugins: [adaptSources(join(root, 'src'), file => entryPoints.add(file))],
+      plugins: [adaptSources(join(root, 'src'), LAUNCHED, file => entryPoints.add(file))],
     })
     const name = entryPoint.replace(/\.ts$/, '')
     const path = join(dist, name)
@@ -50,7 +49,7 @@ export async function writeBundles({ cache, dist, main, root }: BundleOptions): 
       outfile: `${path}.cjs`, define: { BUILD: JSON.stringify(settings) } })
     for (const input of Object.keys(metafile.inputs)) inputs.add(input)
   }
-  writeFileSync(join(dist, NOTICES), noticesOf(root, [...inputs]))
+  writeNotices(root, [...inputs], dist)
   return [...entryPoints]
 }
 
@@ -91,14 +90,4 @@ function removeWhitespace(text: string, sourceMap: string): Readonly<{ code: Buf
     target: COMMON.target, minifyWhitespace: true, lineLimit: LINE_LENGTH, sourcemap: 'external', sourcesContent: false,
   })
   return { code: Buffer.from(code), map: JSON.parse(map) as SourceMap }
-}
-
-function noticesOf(root: string, inputs: readonly string[]): string {
-  const packages = new Set(inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []))
-  return ['The .bundle files contain code from these packages.\n', ...[...packages].sort().map(directory => {
-    const read = (file: string): string => readFileSync(join(root, directory, file), 'utf8')
-    const { license, name, version } = JSON.parse(read('package.json')) as Record<string, string>
-    const texts = readdirSync(join(root, directory)).filter(file => LICENSE.test(file)).sort().map(read)
-    return [`==== ${name} ${version} (${license}) ====\n`, ...texts].join('\n')
-  })].join('\n')
 }
