@@ -10,7 +10,7 @@ export async function checkBesideRelease(t: Test, lab: Lab, old: UserProject, ow
   oldNode: 'node1' | 'node2'): Promise<void> {
   const hosts = new Programs(lab)
   t.teardown(() => hosts.kill())
-  for (const node of ['node1', 'node2']) hosts.start(node, (node === oldNode ? old : own).path('release-0.4.0.ts'))
+  for (const node of ['node1', 'node2']) hosts.start(node, node === oldNode ? old : own, 'release-0.4.0.ts')
   const onBoth = async (checkpoint: string, result: unknown) =>
     t.same(await hosts.pass(checkpoint), [result, result], checkpoint)
 

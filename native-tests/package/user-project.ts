@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Lab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
+import { addressOf } from '../harness/underlay.ts'
 import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { plain, ROOT } from './npm-installed.ts'
 
@@ -23,6 +24,8 @@ export function useDirectory(): string {
 
 export class UserProject {
   readonly directory: string
+  /** The command that runs its programs. */
+  runtime: readonly string[] = [process.execPath]
 
   /** @param specifier what its programs import the library as */
   constructor(parent: string, specifier: string) {
@@ -62,11 +65,11 @@ export class UserProject {
 
   /** The compiler's errors. It also checks the package's declarations. */
   async typeErrors(...files: string[]): Promise<string> {
-    const { stderr, stdout } = await plain('env', '-C', this.directory, process.execPath,
+    const { code, stderr, stdout } = await plain('env', '-C', this.directory, process.execPath,
       join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', ...STRICT, '--pretty', 'false', '--target', 'es2024',
       '--module', 'nodenext', '--allowImportingTsExtensions', '--typeRoots', join(ROOT, 'node_modules/@types'),
       '--types', 'node', ...files)
-    return stdout + stderr
+    return code === 0 ? '' : stdout || stderr
   }
 }
 
@@ -82,13 +85,13 @@ export class Programs {
   }
 
   /** Starts a program on a host, without making it wait at checkpoints with the others. */
-  startAlone(node: string, path: string): Running {
+  startAlone(node: string, project: UserProject, file: string): Running {
     writeFileSync(this.#lab.path(node, '/run/overlay.key'), this.#key, { mode: 0o600 })
-    return this.#lab.start(node, process.execPath, path, '/run/overlay.key', `192.168.56.1${node.at(-1)}`)
+    return this.#lab.start(node, ...project.runtime, project.path(file), '/run/overlay.key', addressOf(node))
   }
 
-  start(node: string, path: string): void {
-    const running = this.startAlone(node, path)
+  start(node: string, project: UserProject, file: string): void {
+    const running = this.startAlone(node, project, file)
     this.running.push(running)
     void running.ended.then(() => this.#ended.add(running))
   }

@@ -12,7 +12,7 @@ const isFirst = process.argv[3] === '192.168.56.11'
 const [own, other] = isFirst ? [1, 2] : [2, 1]
 
 const ip = (...words: string[]): string => execFileSync('ip', words, { encoding: 'utf8' })
-const codeOf = (call: Promise<void>): Promise<string> =>
+const codeOf = (call: Promise<unknown>): Promise<string> =>
   call.then(() => 'none', (error: unknown) => error instanceof TapmeshError ? error.code : String(error))
 
 const logLevels = new Set<string>()

@@ -1,7 +1,7 @@
 // The `Overlay` that the program holds. It passes each call to the OverlayHost in the control thread, and keeps a copy
 // of the peers, endpoints and VIPs for the synchronous getters. It imports little: each thread loads its own modules.
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
-import { ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { AbsentError, ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { threadExecArgv } from '../workers/exec-argv.ts'
 import { type Call, closedError, copyArgument, decodeError, type Method, type Notice, type Result, subjectOf,
   type ThreadData, type ToThread, WORD_HAS_COUNTERS, WORD_HAS_ENDED, WORD_UNREAD, WORDS } from './messages.ts'
@@ -186,9 +186,7 @@ export class OverlayProxy implements Overlay {
   }
 
   #threadEnded(code: number, cause: Error | undefined): void {
-    const reason = cause?.message ?? `exit code ${code}`
-    const failure = Atomics.load(this.#words, WORD_HAS_ENDED) === 1 ? undefined : new TapmeshError('TM_PLANE',
-      `the overlay's control thread exited unexpectedly (${reason}); restart the process`, {}, cause)
+    const failure = Atomics.load(this.#words, WORD_HAS_ENDED) === 1 ? undefined : threadFailure(code, cause)
     isOpen = false
     this.#counters.port1.close()
     this.#closing ??= Promise.resolve()
@@ -214,6 +212,14 @@ export class OverlayProxy implements Overlay {
   #checkOpen(call: string): void {
     if (this.#closing !== undefined) throw closedError(call)
   }
+}
+
+function threadFailure(exitCode: number, cause: NodeJS.ErrnoException | undefined): TapmeshError {
+  // An incomplete installation fails while the thread loads its modules.
+  if (cause?.code === 'TM_ABSENT') return new AbsentError(cause.message)
+  const reason = cause?.message ?? `exit code ${exitCode}`
+  return new TapmeshError('TM_PLANE',
+    `the overlay's control thread exited unexpectedly (${reason}); restart the process`, {}, cause)
 }
 
 function apply<Value>(values: Map<string, Value>, notice: Notice & { action: string }, value: Value): void {
