@@ -2,9 +2,11 @@
 import { copyFileSync, existsSync, globSync, readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { useLab } from '../harness/lab.ts'
+import { blockOf } from '../harness/pages.ts'
 import { LEVEL_8_RELEASE, useReleaseSource } from '../harness/release.ts'
 import { signalExample, startExample, untilRoundRobin } from '../library/example.ts'
 import { testSupportIn } from './contents.ts'
+import { inClone } from './in-clone.ts'
 import { buildLibrary, FORMS } from './library-package.ts'
 import { checkBesideRelease } from './release-program.ts'
 import { useDirectory, UserProject } from './user-project.ts'
@@ -79,6 +81,15 @@ for (const form of FORMS) {
     await checkBesideRelease(t, lab, old, renamed, 'node1')
   })
 }
+
+lab.test('the commands of the guide install it', async t => {
+  const project = new UserProject(directory, 'tapmesh-overlay')
+  project.write('open.js', OPEN)
+  const commands = blockOf('install', 'Install only the library', 'sh')
+  await inClone(commands.replace('PROJECT', project.directory).replace('VERSION', '*'), directory,
+    ['npm_config_audit=false'])
+  t.equal(await lab.out('node1', process.execPath, project.path('open.js')), 'opened\n')
+})
 
 lab.test('it forwards and balances on the oldest supported Node.js', async t => {
   const project = await installed('tarball')
