@@ -1,9 +1,9 @@
 // The `Overlay` that the program holds. It passes each call to the OverlayHost in the control thread, and keeps a copy
 // of the peers, endpoints and VIPs for the synchronous getters. It imports little: each thread loads its own modules.
-import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
+import { MessageChannel, receiveMessageOnPort, Worker, workerData } from 'node:worker_threads'
 import { AbsentError, ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
 import { threadExecArgv } from '../workers/exec-argv.ts'
-import { type Call, closedError, copyArgument, decodeError, type Method, type Notice, type Result, subjectOf,
+import { type Call, closedError, copyArgument, decodeError, type FromThread, type Method, type Notice, subjectOf,
   type ThreadData, type ToThread, WORD_HAS_COUNTERS, WORD_HAS_ENDED, WORD_UNREAD, WORDS } from './messages.ts'
 import type { Endpoint, Overlay, OverlayError, OverlayEvent, OverlayOptions, Peer, Vip } from './types.ts'
 
@@ -13,7 +13,8 @@ const EXIT_WAIT_MS = 60_000
 /** V8 would grow it to tens of megabytes, but the control thread makes little garbage. */
 const YOUNG_GENERATION_MB = 1
 
-type Pending = Readonly<{ name: string; resolve: (value: unknown) => void; reject: (error: Error) => void }>
+/** `caller` has the stack of the program's call, which an error of the control thread lacks. */
+type Pending = Readonly<{ name: string; caller: Error; resolve: (value: unknown) => void; reject: (error: Error) => void }>
 
 let isOpen = false
 /** Peers distinguish the runs of a host by this number: the second of its start. Two opens can share a second. */
@@ -31,19 +32,22 @@ export class OverlayProxy implements Overlay {
   readonly #peers = new Map<string, Peer>()
   readonly #endpoints = new Map<string, Endpoint>()
   readonly #vips = new Map<string, Vip>()
+  /** For the listeners of the process's `exit` event that run after the control thread has ended. */
+  #finalCounters: ReturnType<Overlay['counters']> | undefined
   #lastId = 0
   #closing: Promise<void> | undefined
 
   private constructor(onLog: OverlayOptions['onLog']) {
     this.#onLog = onLog
     lastEpoch = Math.max(lastEpoch + 1, Math.floor(Date.now() / 1000))
-    const workerData: ThreadData = { words: this.#words, countersPort: this.#counters.port2, epoch: lastEpoch }
-    const thread = this.#thread = new Worker(new URL('./control-thread.ts', import.meta.url), { workerData,
-      transferList: [workerData.countersPort], execArgv: threadExecArgv(),
+    const data: ThreadData = { isTapmeshControl: true, words: this.#words, countersPort: this.#counters.port2, epoch: lastEpoch }
+    const thread = this.#thread = new Worker(new URL('./control-thread.ts', import.meta.url), { workerData: data,
+      transferList: [data.countersPort], execArgv: threadExecArgv(),
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB } })
     const atExit = (): void => {
       this.#post({ type: 'exit' })
       Atomics.wait(this.#words, WORD_HAS_ENDED, 0, EXIT_WAIT_MS)
+      this.#finalCounters = receiveMessageOnPort(this.#counters.port1)?.message
     }
     let cause: Error | undefined
     process.once('exit', atExit)
@@ -58,6 +62,12 @@ export class OverlayProxy implements Overlay {
   }
 
   static async open(options: OverlayOptions): Promise<Overlay> {
+    // Threads inherit --import and --require, so each control thread would start another.
+    if (workerData?.isTapmeshControl === true) {
+      throw new UsageError(
+        "openOverlay: a preloaded module also runs in the library's threads; open the overlay only if isMainThread",
+      )
+    }
     if (isOpen) {
       throw new ConflictError(
         'this process already has an open overlay; await its close() first, or use another process',
@@ -119,6 +129,7 @@ export class OverlayProxy implements Overlay {
   /** Counters change with every packet, so there is no copy: it blocks until the control thread has read them. */
   counters(): ReturnType<Overlay['counters']> {
     this.#checkOpen('counters')
+    if (this.#finalCounters !== undefined) return structuredClone(this.#finalCounters)
     const { port1 } = this.#counters
     while (receiveMessageOnPort(port1) !== undefined) continue // of a call that timed out
     Atomics.store(this.#words, WORD_HAS_COUNTERS, 0)
@@ -157,9 +168,10 @@ export class OverlayProxy implements Overlay {
 
   #request<Value>(name: string, call: Call): Promise<Value> {
     const id = ++this.#lastId
+    const caller = new Error()
     this.#post({ ...call, id })
     return new Promise((resolve, reject) =>
-      this.#pending.set(id, { name, resolve: resolve as Pending['resolve'], reject })
+      this.#pending.set(id, { name, caller, resolve: resolve as Pending['resolve'], reject })
     )
   }
 
@@ -167,22 +179,28 @@ export class OverlayProxy implements Overlay {
     this.#thread.postMessage(message)
   }
 
-  #receive(message: Notice | Result): void {
+  #receive(message: FromThread): void {
     if (message.type === 'result') {
-      const { reject, resolve } = this.#pending.get(message.id)!
+      const { caller, reject, resolve } = this.#pending.get(message.id)!
       this.#pending.delete(message.id)
-      return message.error === undefined ? resolve(message.value) : reject(decodeError(message.error))
+      if (message.error === undefined) return resolve(message.value)
+      const stack = `${message.error.stack}${String(caller.stack).replace(/^.*/, '')}`
+      return reject(decodeError({ ...message.error, stack }))
     }
-    Atomics.sub(this.#words, WORD_UNREAD, 1)
-    if (message.type === 'log') return queueMicrotask(() => this.#onLog?.(message.entry))
-    if (message.type === 'error') {
-      if (message.isFatal) this.close().catch(() => {}) // the program's own call of close() returns the same promise
-      return this.#emit({ ...message, error: decodeError(message.error) })
+    Atomics.sub(this.#words, WORD_UNREAD, message.notices.length)
+    for (const notice of message.notices) this.#handle(notice)
+  }
+
+  #handle(notice: Notice): void {
+    if (notice.type === 'log') return queueMicrotask(() => this.#onLog?.(notice.entry))
+    if (notice.type === 'error') {
+      if (notice.isFatal) this.close().catch(() => {}) // the program's own call of close() returns the same promise
+      return this.#emit({ ...notice, error: decodeError(notice.error) })
     }
-    if (message.type === 'peer') apply(this.#peers, message, message.peer)
-    else if (message.type === 'endpoint') apply(this.#endpoints, message, message.endpoint)
-    else if (message.type === 'vip') apply(this.#vips, message, message.vip)
-    this.#emit(message)
+    if (notice.type === 'peer') apply(this.#peers, notice, notice.peer)
+    else if (notice.type === 'endpoint') apply(this.#endpoints, notice, notice.endpoint)
+    else if (notice.type === 'vip') apply(this.#vips, notice, notice.vip)
+    this.#emit(notice)
   }
 
   #threadEnded(code: number, cause: Error | undefined): void {
@@ -201,7 +219,7 @@ export class OverlayProxy implements Overlay {
     return structuredClone([...values.values()])
   }
 
-  /** Each listener runs by itself, so an exception in one does not affect the others. */
+  /** Listeners run after the whole message, and each by itself, so an exception in one does not affect the others. */
   #emit(event: OverlayEvent): void {
     for (const listener of this.#listeners) {
       const copy = event.type === 'error' ? event : structuredClone(event)
