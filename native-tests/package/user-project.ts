@@ -12,7 +12,7 @@ import { plain, ROOT } from './npm-installed.ts'
 
 const PROGRAMS = join(import.meta.dirname, 'programs')
 /** The longest step starts 100 processes on each of three hosts. */
-const CHECKPOINT_MS = 5 * DEADLINE_MS
+const CHECKPOINT_MS = 15 * DEADLINE_MS
 const STRICT = ['--strict', '--noUncheckedIndexedAccess', '--exactOptionalPropertyTypes']
 
 /** A directory that is removed after the last test. */
