@@ -8,6 +8,7 @@ import { stripTypeScriptTypes } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
 import { bundlePage } from '../../src/api/ui/assets.ts'
 import { writeBundles } from './bundle/build.ts'
+import { writeLibraryModules } from './library-modules.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const SRC = join(ROOT, 'src')
@@ -35,6 +36,8 @@ for (const file of files) {
   else copyFileSync(join(SRC, file), join(target, file))
 }
 writeFileSync(join(target, 'api/ui/page/page.js'), await bundlePage())
+// The library's threads share no object with the program, and need less memory as one module each.
+await writeLibraryModules(ROOT, 'overlay/library/control-thread.ts', resolve(target, 'overlay/library'), 'installed')
 const entryPoints = await writeBundles({ root: ROOT, main: 'api/cli/main.ts', dist: resolve(target), cache })
 console.log(`${files.length} files and ${entryPoints.length} entry points in ${target}`)
 

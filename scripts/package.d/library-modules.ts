@@ -3,7 +3,7 @@
 import { basename, join } from 'node:path'
 import { build } from 'esbuild'
 import { writeNotices } from './bundle/notices.ts'
-import { adaptSources, type Form } from './bundle/sources.ts'
+import { adaptSources, type Form, LAUNCHED } from './bundle/sources.ts'
 
 /** For the CommonJS dependencies. netlink loads its addon from ../prebuilds/. */
 const BANNER = "import { createRequire as __createRequire } from 'node:module'; "
@@ -11,11 +11,14 @@ const BANNER = "import { createRequire as __createRequire } from 'node:module'; 
 const MISSING_ADDON = '`the overlay requires the optional package @koromix/koffi-linux-${process.arch}, which is not '
   + 'installed; run "npm install --include=optional" on this machine`'
 
-function libraryForm(src: string): Form {
+/** `installed`: the package depends on koffi and netlink. `included`: it has only their addons. */
+type NativePackages = 'installed' | 'included'
+
+function libraryForm(src: string, native: NativePackages): Form {
   return {
     pathOfEntryPoint: path => `./${basename(path)}.js`,
     urlOf: () => 'import.meta.url',
-    patches: {
+    patches: native === 'installed' ? LAUNCHED.patches : {
       'koffi/src/koffi/index.js': text =>
         text.replace(
           /new Error\("Cannot find the native Koffi module[^]*/,
@@ -27,7 +30,8 @@ function libraryForm(src: string): Form {
 }
 
 /** @param root the directory with src/ and node_modules/ @param main relative to src/ */
-export async function writeLibraryModules(root: string, main: string, dist: string): Promise<void> {
+export async function writeLibraryModules(root: string, main: string, dist: string,
+  native: NativePackages): Promise<void> {
   const src = join(root, 'src')
   const entryPoints = new Set([main])
   const inputs: string[] = []
@@ -40,6 +44,7 @@ export async function writeLibraryModules(root: string, main: string, dist: stri
       entryPoints: [`src/${entryPoint}`],
       outdir: dist,
       bundle: true,
+      external: native === 'installed' ? ['koffi'] : [],
       // The entry point must load on an old Node.js, to report that. It then imports the rest.
       splitting: true,
       format: 'esm',
@@ -50,7 +55,7 @@ export async function writeLibraryModules(root: string, main: string, dist: stri
       preserveSymlinks: true,
       metafile: true,
       logLevel: 'silent',
-      plugins: [adaptSources(src, libraryForm(src), file => entryPoints.add(file))],
+      plugins: [adaptSources(src, libraryForm(src, native), file => entryPoints.add(file))],
     })
     inputs.push(...Object.keys(metafile.inputs))
   }

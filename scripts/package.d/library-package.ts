@@ -24,7 +24,7 @@ const target = process.argv[2]
 if (target === undefined) throw new Error('usage: library-package.ts DIRECTORY')
 const own = JSON.parse(read('package.json')) as Manifest
 
-await writeLibraryModules(ROOT, 'overlay/overlay.ts', join(target, 'dist'))
+await writeLibraryModules(ROOT, 'overlay/overlay.ts', join(target, 'dist'), 'included')
 for (const directory of ARCHITECTURES.map(cpu => `prebuilds/linux-${cpu}`)) {
   cpSync(join(ROOT, 'node_modules/netlink', directory), join(target, directory), { recursive: true })
 }
