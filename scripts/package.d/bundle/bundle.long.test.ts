@@ -198,6 +198,7 @@ test('tapmesh: every thread has a bundle, and every chunk of the command loads',
   t.is(made.status, 0, made.stderr)
   const threads = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
     .filter(file => /-(?:thread|main)\.ts$/.test(file))
+    .filter(file => !file.startsWith('overlay/library/')) // see library-modules.ts
   t.true(threads.length >= 3)
   for (const file of threads) t.true(statSync(join(tree, 'dist', file.replace(/ts$/, 'bundle'))).isFile())
   const launcher = join(tree, 'dist/api/cli/main.cjs')
