@@ -74,6 +74,10 @@ type ClusterNodeParts = Pick<TablesOptions, 'tables' | 'order' | 'hasOldLimits'>
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
   store: Readonly<{ epoch: number; restored: Restored | null; save(change: Persist): void; sync(): Promise<void> }>
+  /** Announces that it responds to the queries of library/queries.ts. */
+  acceptsQueries?: true
+  /** Members leave in order to restart. A seed may have no seeds of its own, so the others keep calling it. */
+  recallsLeftSeeds?: true
   /** See `failureDetectionTimings`; absent: 1. */
   failureDetectionMultiplier?: number
   /** Why a row that came from elsewhere is not taken; null when it is. */
@@ -138,13 +142,15 @@ export class ClusterNode {
     this.#held = new HeldMessages({ clock, sync: () => parts.store.sync(), send: message => this.send(...message) })
     this.#epoch = epoch
     const random = makeRandom(randomInt(2 ** 32))
+    const { keepAliveTimings, timings } = failureDetectionTimings(parts.failureDetectionMultiplier ?? 1)
     this.mesh = new Mesh({
       nowMs: clock.nowMs(), random, randomOctets: makeNonces(), gcm: reusedGcm, name, address,
       epoch, meta: this.#meta(address.host, localHost), label, keys,
       localHost, localHostOf: meta => decodeMeta(meta)?.local, host6Of: meta => decodeMeta(meta)?.ip6,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
       hasKeepAlive: member => decodeMeta(member.meta) !== null,
-      ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
+      keepAliveTimings,
+      timings: parts.recallsLeftSeeds ? { ...timings, reconnectLeftSeedMs: timings.leftKeepMs } : timings,
     })
     const limited = (sentence: string) => new RateLimitedLog(parts.log, clock, sentence)
     this.#crowded = limited('gossip connection limit reached, mostly by one source address')
@@ -286,6 +292,12 @@ export class ClusterNode {
     this.#held.send(message)
   }
 
+  /** Whether the member has announced `acceptsQueries`. */
+  acceptsQueries(name: string): boolean {
+    const member = this.mesh.swim.member(name)
+    return member !== undefined && decodeMeta(member.meta)?.queries === true
+  }
+
   /** Exchanges the lists of members with the node at this address. */
   meet(address: MeshAddress): void {
     this.#driver.handle({ type: 'meet', address })
@@ -341,7 +353,7 @@ export class ClusterNode {
 
   #meta(advertised: string, local: string): Uint8Array {
     return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local,
-      ip6: this.#host6, disk: this.#diskFault })
+      ip6: this.#host6, disk: this.#diskFault, queries: this.#parts.acceptsQueries })
   }
 
   #announceMeta(): void {
@@ -508,13 +520,15 @@ const shape = z.object({
   /** The second address of a dual-stack node. */
   ip6: ipv6.optional(),
   disk: z.enum(DISK_FAULTS).optional(),
+  queries: z.boolean().optional(),
 })
 
 type NodeMeta = Omit<z.output<typeof shape>, 'tapmesh'>
 
-function encodeMeta({ disk, id, epoch, ip6, local }: NodeMeta): Uint8Array {
+function encodeMeta({ disk, id, epoch, ip6, local, queries }: NodeMeta): Uint8Array {
   const tapmesh = disk === undefined ? 1 : 2
-  return new TextEncoder().encode(JSON.stringify({ tapmesh, id, epoch, large: true, keeps: true, local, ip6, disk }))
+  return new TextEncoder()
+    .encode(JSON.stringify({ tapmesh, id, epoch, large: true, keeps: true, local, ip6, disk, queries }))
 }
 
 /** Metadata is replaced, never changed, so each is parsed once. */

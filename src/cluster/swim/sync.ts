@@ -176,11 +176,13 @@ export class Sync {
     this.#exchange(member.address, false, timings.streamTimeoutMs, () => {})
   }
 
-  /** All members together call one dead member about once per interval. */
+  /** All members together call one dead member about once per interval. See also `reconnectLeftSeedMs`. */
   #reconnect(): void {
-    const { members, nowMs, random, timers, timings } = this.#context
+    const { memberAddressOf, members, nowMs, random, timers, timings } = this.#context
     timers.set('reconnect', nowMs + timings.reconnectIntervalMs, () => this.#reconnect())
-    const dead = members.others(member => member.state === 'dead')
+    const isAwaitedSeed = (member: Member) => nowMs - member.stateSinceMs < timings.reconnectLeftSeedMs
+      && this.#seeds.some(seed => members.at(memberAddressOf(seed)) === member)
+    const dead = members.others(member => member.state === 'dead' || (member.state === 'left' && isAwaitedSeed(member)))
     if (dead.length === 0) return
     const alive = 1 + members.others(member => !isGone(member)).length
     if (pick(random, alive) >= dead.length) return

@@ -1,5 +1,5 @@
 // The control side of one packet worker: starts its thread, updates its tables, asks it, stops it.
-import { Worker } from 'node:worker_threads'
+import { isMainThread, Worker } from 'node:worker_threads'
 import { TapmeshError } from '../../base/errors.ts'
 import type { TapFeatures } from '../../kernel/device/features.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
@@ -22,6 +22,7 @@ import type { Usage } from '../../path/shares/usage.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
 import type { Traffic } from '../../path/traffic.ts'
 import type { WatchSpec } from '../../path/watch/state.ts'
+import { threadExecArgv } from './exec-argv.ts'
 
 export const ANSWER_TIMEOUT_MS = 5000
 /** For a sign of life, which a worker that is only slow gives, too. */
@@ -57,6 +58,7 @@ export type WorkerSpec = PlaneSpec & {
   worker: number
   workers: number
   wakeFd: number
+  sleepMsMax: number
   counters: Counters
   /** The lists by which the workers tell each other what they learned; none for one worker. */
   news: SharedArrayBuffer[]
@@ -135,8 +137,7 @@ export class PacketThread {
   readonly loaded: Promise<unknown>
 
   constructor(spec?: WorkerSpec) {
-    // A program that embeds the overlay may run with --input-type, which a thread inherits and then rejects.
-    const execArgv = process.execArgv.some(word => word.startsWith('--input-type')) ? [] : undefined
+    const execArgv = threadExecArgv()
     const thread = this.thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec, execArgv })
     this.exited = new Promise(resolve => thread.once('exit', () => resolve()))
     this.ended = new Promise((_, reject) => {
@@ -155,6 +156,8 @@ export class PacketThread {
 /** Node.js waits for its threads when the process exits, and cannot interrupt one that sleeps in epoll. */
 const running = new Set<PacketWorker>()
 const stopAtExit = (): void => running.forEach(worker => worker.send({ type: 'stop' }))
+/** Any thread but the main one can be terminated without an `exit` event, so its workers must wake by themselves. */
+const SLEEP_MS_MAX = isMainThread ? 60_000 : 1000
 
 export class PacketWorker {
   readonly counters: Counters
@@ -189,9 +192,9 @@ export class PacketWorker {
   }
 
   /** Start the thread and wait until it serves. It reads its sockets and owns its descriptors. */
-  static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
+  static async start(given: Omit<WorkerSpec, 'wakeFd' | 'sleepMsMax' | 'counters'>,
     onPortDead: OnPortDead, waiting?: PacketThread): Promise<PacketWorker> {
-    const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
+    const spec = { ...given, wakeFd: makeWake(), sleepMsMax: SLEEP_MS_MAX, counters: makeCounters() }
     if (spec.realtimePercent > 0) listenForAlarms()
     const started = waiting ?? new PacketThread(spec)
     const worker = new PacketWorker(started, spec)
