@@ -48,7 +48,7 @@ export function forSwarm(member: Member, swarm: Swarm): Member {
   return { ...member, record: withoutCompleted(spec, { ...record, completed }) }
 }
 
-/** A slot that had no task may have lacked only the room that a later one needs. */
+/** A slot that had no task may have lacked only the port or the resources that a later one needs. */
 function withIdleLast(record: MigrationRecord): MigrationRecord {
   const { idle = [], running = [] } = Object.groupBy(record.nodes,
     (_, n) => record.idle?.includes(String(n + 1)) ? 'idle' : 'running')
