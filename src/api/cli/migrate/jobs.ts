@@ -7,7 +7,7 @@ import { WORD_OCTETS_MAX } from '../../../cluster/services/spec/task-template.ts
 import type { Client, NodeView } from '../../client.ts'
 import type { Message, Operation, RequestOf, ResultOf } from './node/agent.ts'
 import { RELAY_PORT, type Relay } from './node/secrets.ts'
-import { POLL_MS, REACTION_MS_MAX, waitFor } from './wait.ts'
+import { pollMsAfter, REACTION_MS_MAX, waitFor } from './wait.ts'
 
 const PREFIX = 'tapmesh-migrate-'
 const TEMPORARY = new RegExp(`^${PREFIX}[0-9a-z]{25}$`)
@@ -67,7 +67,7 @@ async function follow(client: Client, job: string, node: NodeView, report: (line
   const createdMs = performance.now()
   let readMs = createdMs
   let shown = 0
-  for (;; await delay(POLL_MS, undefined, { signal })) {
+  for (;; await delay(pollMsAfter(performance.now() - createdMs), undefined, { signal })) {
     const [task] = await client.serviceTasks(job)
     const hasEnded = ['complete', 'failed', 'rejected', 'shutdown'].includes(task?.state ?? '')
     if (task?.isAway === true) throw failure('the node is down; start it')

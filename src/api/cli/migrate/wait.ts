@@ -2,7 +2,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { ConflictError } from '../../../base/errors.ts'
 
-export const POLL_MS = 200
+/** Services are down during most waits, so a short one is polled often. */
+export const pollMsAfter = (waitedMs: number): number => Math.min(200, 25 + waitedMs / 40)
 /** For a step that only needs daemons to react. */
 export const REACTION_MS_MAX = 60_000
 /** For the tasks of a service to become ready. */
@@ -10,9 +11,10 @@ export const START_MS_MAX = 600_000
 
 /** @param obstacle describes what is still missing, or returns undefined @throws ConflictError with that text */
 export async function waitFor(obstacle: () => Promise<string | undefined>, timeoutMs = REACTION_MS_MAX): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs
+  const startMs = performance.now()
   for (let text = await obstacle(); text !== undefined; text = await obstacle()) {
-    if (performance.now() > deadlineMs) throw new ConflictError(`${text} after ${Math.round(timeoutMs / 1000)} s`)
-    await delay(POLL_MS)
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > timeoutMs) throw new ConflictError(`${text} after ${Math.round(timeoutMs / 1000)} s`)
+    await delay(pollMsAfter(waitedMs))
   }
 }
