@@ -6,6 +6,7 @@ import { FEATURES } from '../features/level.ts'
 import { legacySpec, legacySpecOf } from '../legacy/service-layout.ts'
 import { isLegacy } from '../legacy/template.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
+import { completedElsewhere } from './placement/origins.ts'
 import { serviceHistory, type ServiceRow, type ServiceSpec, storedSettings, storedTemplate,
   templateIdentity } from './rows.ts'
 import { withoutDefaults } from './spec/effect.ts'
@@ -28,13 +29,18 @@ export const hasFields = (value: Uint8Array): boolean => FIELDS_PREFIX.equals(va
 
 const storedLevel = z.object({ service: z.object({ task: z.object({ identity: z.object({ level: z.int() }) }) }) })
 
+/** The feature level that the records of a service's slots need. */
+export function levelOfSlots(row: Pick<ServiceRow, 'origins' | 'slots'>): number {
+  return completedElsewhere(row).length > 0 ? FEATURES.completedSlots : row.slots === undefined ? 1 : FEATURES.slotGaps
+}
+
 /** The feature level of a row, also if this release cannot read the rest of it. All older layouts count as level 1. */
 export function levelOfRow(value: Uint8Array): number {
   const least = hasFields(value) ? FEATURES.serviceFields : 1
   try {
-    const row: object = JSON.parse(new TextDecoder().decode(value))
+    const row: Pick<ServiceRow, 'origins' | 'slots'> = JSON.parse(new TextDecoder().decode(value))
     const level = storedLevel.safeParse(row).data?.service.task.identity.level ?? least
-    return Math.max(level, 'slots' in row ? FEATURES.slotGaps : least)
+    return Math.max(level, least, levelOfSlots(row))
   } catch {
     return least
   }

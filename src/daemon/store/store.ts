@@ -26,7 +26,8 @@ const CLUSTER_DB: DatabaseKind = {
   // Format 3: the same for level 5.
   // Format 4: it holds rows with positions, which an older daemon can neither verify nor order.
   // Format 5: it holds services of feature level 8.
-  formatMax: 5,
+  // Format 6: the same for level 9, such as one with a slot that has completed in Swarm.
+  formatMax: 6,
   schema: `
     CREATE TABLE rows (
       name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
@@ -39,7 +40,8 @@ const CLUSTER_DB: DatabaseKind = {
 }
 
 const formatOfLevel = (level: number): number =>
-  level > FEATURES.nearestTask ? 5 : level > FEATURES.serviceFields ? 3 : level === FEATURES.serviceFields ? 2 : 1
+  level > FEATURES.slotGaps ? 6 : level > FEATURES.nearestTask ? 5
+    : level > FEATURES.serviceFields ? 3 : level === FEATURES.serviceFields ? 2 : 1
 
 /** By table, the format that the store needs for a value. */
 const FORMAT_OF = new Map<string, (value: Uint8Array) => number>([

@@ -2,6 +2,8 @@
 import test from 'ava'
 import { currentPlans } from '../../../cluster/services/placement/current-plans.ts'
 import { TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
+import { encodeService, levelOfRow } from '../../../cluster/services/service-codec.ts'
+import { levelInUse } from '../../store/records/facts.ts'
 import { bench, input, WEB } from './services.test-kit.ts'
 
 const ONCE = { restart: { condition: 'none', delayMs: 0, maxAttempts: null } }
@@ -33,6 +35,14 @@ test('a completed slot runs again only when its task changes, or it is removed a
   await services.update('web', { envAdd: ['A=1'] })
   t.is(states(), 'pending pending')
   t.is(plans()[0].node, 'n1')
+})
+
+test('a node that would run a completed slot can neither join nor open the store', async t => {
+  const { records, services } = await web({ 1: { node: 'n1', isComplete: true } }, ONCE)
+  const levels = () => [levelInUse(records), levelOfRow(encodeService(records.facts.rows.get(WEB)))]
+  t.deepEqual(levels(), [9, 9])
+  await services.update('web', { envAdd: ['A=1'] })
+  t.deepEqual(levels(), [4, 4])
 })
 
 test('origins must name slots and nodes, and completed ones need the feature level', async t => {

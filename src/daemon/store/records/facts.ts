@@ -9,6 +9,7 @@ import type { ServiceTables } from '../../../cluster/services/rollout/changes.ts
 import type { NetworkFact, NodeFact, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
 import { type PortConflict, portConflicts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import { levelOfSlots } from '../../../cluster/services/service-codec.ts'
 import { KEY_SETTINGS } from './cluster-rows.ts'
 import type { ClusterRecords } from './records.ts'
 
@@ -27,8 +28,8 @@ export function levelInUse({ endpoints, floating, policies, services }: ClusterR
     : floating.size > 0 ? FEATURES.floatingAddresses
     : [...endpoints.values()].some(row => row.permitted !== undefined) ? FEATURES.permittedAddresses
     : [...policies.values()].some(({ spec }) => hasFqdnRule(spec)) ? FEATURES.fqdn : 1
-  return [...services.values()].reduce((level, { slots, spec }) =>
-    Math.max(level, spec.task.identity?.level ?? 1, slots === undefined ? 1 : FEATURES.slotGaps), least)
+  return [...services.values()].reduce((level, row) =>
+    Math.max(level, row.spec.task.identity?.level ?? 1, levelOfSlots(row)), least)
 }
 
 /** @throws ConflictError that names the nodes to upgrade */
