@@ -7,7 +7,7 @@ import { METRICS_TYPE } from '../metrics/text.ts'
 import { type RouteId, ROUTES } from '../routes.ts'
 import { roleName, vtepRemove } from '../schema/schema.ts'
 import { attach } from './attach.ts'
-import { JOURNAL_CONFIG } from '../../cluster/services/migration-journal.ts'
+import { isJournal } from '../../cluster/services/migration-journal.ts'
 import { checkServices } from './check-services.ts'
 import { check, send } from '../http/http.ts'
 import type { Handlers } from './router.ts'
@@ -31,7 +31,7 @@ function plainHandlers(control: Control): Handlers {
   const metrics = makeMetrics(control)
   const createContent = (kind: 'secret' | 'config'): Handlers['createSecret'] => ({ data, ...input }) =>
     secrets.create(kind, { ...input, content: Buffer.from(data, 'base64'),
-      replace: kind === 'config' && input.name === JOURNAL_CONFIG })
+      replace: kind === 'config' && isJournal(input.name, data) })
   return {
     status: () => control.status(),
     ping: (spec, { signal }) => control.ping.echo(spec, signal),

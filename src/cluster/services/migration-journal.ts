@@ -30,15 +30,24 @@ export type StoredJournal = z.output<typeof journalShape>
 /** @returns the data of the config, in Base64 */
 export const encodeJournal = (journal: StoredJournal): string => gzipSync(JSON.stringify(journal)).toString('base64')
 
-/** @throws ConflictError */
-export function decodeJournal(data: string): StoredJournal {
+function parseJournal(data: string): StoredJournal | null {
   try {
     const text = gunzipSync(Buffer.from(data, 'base64'), { maxOutputLength: JOURNAL_BYTES_MAX }).toString()
     return journalShape.parse(JSON.parse(text))
   } catch {
-    throw new ConflictError(
-      `config ${JOURNAL_CONFIG} is not the journal of \`tapmesh migrate\`, which needs this name; `
-        + `save its content, and run \`tapmesh config rm ${JOURNAL_CONFIG}\``,
-    )
+    return null
   }
+}
+
+/** Whether a new config replaces the one of its name. */
+export const isJournal = (name: string, data: string): boolean => name === JOURNAL_CONFIG && parseJournal(data) !== null
+
+/** @throws ConflictError */
+export function decodeJournal(data: string): StoredJournal {
+  const journal = parseJournal(data)
+  if (journal !== null) return journal
+  throw new ConflictError(
+    `config ${JOURNAL_CONFIG} is not the journal of \`tapmesh migrate\`, which needs this name; `
+      + `save its content, and run \`tapmesh config rm ${JOURNAL_CONFIG}\``,
+  )
 }
