@@ -6,7 +6,8 @@ import { isRunning, type SwarmService, type SwarmSpec, type SwarmTask } from './
 const replacingPart = (template: SwarmSpec['TaskTemplate']): object => ({ ...template, Placement: null, Runtime: null })
 
 /** Whether a task with this template is what a service specifies, wherever it is placed. */
-export const hasTemplate = (template: SwarmSpec['TaskTemplate'], { TaskTemplate }: SwarmSpec): boolean =>
+export const hasTemplate = (template: SwarmSpec['TaskTemplate'],
+  { TaskTemplate }: Pick<SwarmSpec, 'TaskTemplate'>): boolean =>
   isDeepStrictEqual(replacingPart(template), replacingPart(TaskTemplate))
 
 /** Those that Swarm would replace if its update continued. */

@@ -130,6 +130,12 @@ export function firstRecord(id: string, service: SwarmService, all: readonly Swa
   }
 }
 
+/** The slots whose task ran when the service stopped, named as in a record. */
+export function runningSlotsOf({ record, spec }: Readonly<{ record: MigrationRecord; spec: SwarmSpec }>): string[] {
+  const slots = record.nodes.flatMap((id, n) => id === null ? [] : spec.Mode.Global ? id : String(n + 1))
+  return slots.filter(slot => !record.idle?.includes(slot) && !record.completed?.includes(slot))
+}
+
 export const hasAutomaticPorts = ({ wantedPorts }: MigrationRecord): boolean => wantedPorts !== undefined
 
 export function withRecord(spec: SwarmSpec, record: MigrationRecord | null): SwarmSpec {

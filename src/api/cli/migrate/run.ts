@@ -13,6 +13,7 @@ import { planRollback } from './plan/rollback.ts'
 import { Gate } from './restore.ts'
 import { rollBack } from './rollback.ts'
 import { retry, waitUntilRunning } from './start.ts'
+import { checkUnchanged } from './stop.ts'
 import type { Session, Systems } from './swarm.ts'
 
 export type RunOptions = PlanOptions & Readonly<{
@@ -56,8 +57,10 @@ async function goForward(session: Session, options: RunOptions): Promise<void> {
   if (plan === null) return session.report('Nothing to migrate')
   if (!await review(session, plan, options, 'The services are down from their stop until they run in tapmesh.')) return
   const back = ['tapmesh migrate --rollback', ...options.names.map(shellWord)].join(' ')
-  await advising(options, 'no further service was stopped; run the command again to continue', prepare(session, plan))
+  const harmless = 'no further service was stopped; run the command again to continue'
+  await advising(options, harmless, prepare(session, plan))
   for (const group of plan.groups) {
+    await advising(options, harmless, checkUnchanged(session, group.services, plan.swarm))
     await advising(options,
       `these services may be down: ${group.services.map(({ spec }) => spec.Name).join(', ')}; run the `
         + `command again to continue, or \`${back}\` to return to Swarm`, moveGroup(session, plan, group))

@@ -9,15 +9,20 @@ import type { Session, Swarm } from './swarm.ts'
 import { REACTION_MS_MAX, waitFor } from './wait.ts'
 
 /**
- * The user may have confirmed the plan long after it was made, so all of them are checked before the first one stops.
- * @param planned the Swarm when the plan was made @returns them with the nodes that their slots had last
+ * The user may have confirmed the plan long after it was made, so a whole group is checked before any of it stops.
+ * @param planned the Swarm when the plan was made @throws ConflictError if the plan no longer holds
  */
+export async function checkUnchanged(session: Session, members: readonly Member[], planned: Swarm): Promise<void> {
+  for (const member of members.filter(({ isFresh }) => isFresh)) {
+    await recordNow(session, member, await session.engine.json(`/services/${member.swarm.ID}`), planned)
+  }
+}
+
+/** @returns them with the nodes that their slots had last */
 export async function stopAll<T extends Member>(session: Session, members: readonly T[], planned: Swarm): Promise<T[]> {
   const { engine, journal, report } = session
   const fresh = members.filter(({ isFresh }) => isFresh)
   if (fresh.length === 0) return [...members]
-  for (const member of fresh)
-    await recordNow(session, member, await engine.json(`/services/${member.swarm.ID}`), planned)
   await journal.write(fresh.map(entryOf).map(([name, entry]) => [name, { ...entry, isStopping: true }]))
   const records = new Map<T, MigrationRecord>()
   // Clients stop first, so that none fails and starts on another node because its database is gone.
@@ -36,7 +41,8 @@ export async function stopAll<T extends Member>(session: Session, members: reado
 async function recordNow({ engine }: Session, { record, spec, swarm }: Member, now: SwarmService,
   planned: Swarm): Promise<MigrationRecord> {
   const tasks = await tasksOf(engine, [swarm.ID])
-  const current = firstRecord(record.id, now, tasks)
+  // One that has used up its attempts since the plan was made is stopped as planned.
+  const { isUntouched, ...current } = firstRecord(record.id, now, tasks)
   // A task that has visited another node has changed a volume that may be copied already.
   const hasMoved = !isDeepStrictEqual(current.nodes, record.nodes)
     || tasks.some(({ ID, NodeID }) =>
@@ -45,7 +51,8 @@ async function recordNow({ engine }: Session, { record, spec, swarm }: Member, n
   if (!isDeepStrictEqual(now.Spec, swarm.Spec) || (hasLocalData(spec) && hasMoved)) {
     throw new ConflictError(`Swarm service "${spec.Name}" has changed or moved since the plan was made`)
   }
-  if (!isDeepStrictEqual([current.completed, current.isUntouched], [record.completed, record.isUntouched])) {
+  if (!isDeepStrictEqual(current.completed, record.completed)
+    || (record.isUntouched === true && isUntouched !== true)) {
     throw new ConflictError(`a task of Swarm service "${spec.Name}" has completed or started since the plan was made`)
   }
   return current

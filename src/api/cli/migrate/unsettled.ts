@@ -1,6 +1,7 @@
 // Finds tasks of a Swarm service that a migration could neither stop nor start again where their data is.
 import { compareText } from '../../../base/text.ts'
 import { graceMsOf, hasEnded, isRunning, isWanted, type SwarmService, type SwarmTask } from './engine.ts'
+import { hasTemplate } from './outdated.ts'
 import { REACTION_MS_MAX } from './wait.ts'
 
 /** A task that has run for this long has recovered. */
@@ -14,15 +15,24 @@ export function stuckTask({ ID, Spec }: SwarmService, all: readonly SwarmTask[])
   )
 }
 
-/** The slots whose tasks keep failing. Swarm chooses a node for each of them, so the last one may not have the data. */
+/**
+ * The slots whose tasks keep failing. Swarm chooses a node for each of them, so the last one may not have the data.
+ * The failures of a version that has been replaced do not count.
+ */
 export function failingSlots({ ID, UpdateStatus }: SwarmService, all: readonly SwarmTask[]): number[] {
-  const failures = UpdateStatus?.State?.endsWith('paused') === true ? 1 : 2
+  const isPaused = UpdateStatus?.State?.endsWith('paused') === true
   const slots = Map.groupBy(all.filter(({ ServiceID, Slot }) => ServiceID === ID && Slot !== undefined),
-    ({ Slot }) => Slot)
+    ({ Slot }) => Slot!)
   return [...slots].filter(([, own]) => {
-    const [last, ...earlier] = own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))
-    const recent = [last!, ...earlier].filter(task => task !== last || hasEnded(task)).slice(0, failures)
-    return isWanted(last!) && recent.length === failures && recent.every(({ Status }) => Status.State === 'failed')
-      && (!isRunning(last!) || Date.now() - Date.parse(last!.CreatedAt) < RECOVERED_MS)
-  }).map(([slot]) => slot!)
+    const tasks = own.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt))
+    const last = tasks[0]!
+    if (!isWanted(last) || (isRunning(last) && Date.now() - Date.parse(last.CreatedAt) >= RECOVERED_MS)) return false
+    // A task that runs again after a single failure has probably recovered.
+    const failures = isRunning(last) && !isPaused ? 2 : 1
+    const recent = tasks.slice(hasEnded(last) ? 0 : 1).slice(0, failures)
+    return recent.length === failures
+      && recent.every(({ Spec, Status }) =>
+        ['failed', 'rejected'].includes(Status.State) && hasTemplate(Spec, { TaskTemplate: last.Spec })
+      )
+  }).map(([slot]) => slot)
 }

@@ -263,3 +263,67 @@ test('a slot that waits for the node of a later one is refused if their numbers 
   Object.assign(swarm.running('shards')[0], { NodeID: undefined, Status: { State: 'pending' } })
   t.regex((await migrate()).output, /Problems:\n.*shards: .* its slot 1 waits for a node/)
 })
+
+test('only the failures of its present version count against a slot, and one does while it waits to restart', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  const db = swarm.addService('db', { on: ['node1'], container: volume('data') })
+  const last = Object.assign(swarm.tasks[0], { CreatedAt: new Date().toISOString() })
+  const fail = (ID, Spec, State) =>
+    swarm.tasks.push({ ...last, ID, Spec, CreatedAt: ID, DesiredState: 'shutdown', Status: { State } })
+  const problems = async () => (await migrate({ dryRun: true })).output.split('Problems:\n')[1] ?? ''
+  db.PreviousSpec = withImage(db.Spec, 'local/app:broken')
+  for (const ID of ['1', '2']) fail(ID, db.PreviousSpec.TaskTemplate, 'failed')
+  t.is(await problems(), '', 'a second rollback would deploy the broken version')
+
+  fail('20', last.Spec, 'rejected')
+  t.is(await problems(), '')
+  last.Status = { State: 'ready' }
+  t.regex(await problems(), /slot 1 keeps failing.*docker service rollback db/)
+  delete db.PreviousSpec
+  t.regex(await problems(), /slot 1 keeps failing[^`]*$/)
+  Object.assign(db, { PreviousSpec: db.Spec, UpdateStatus: { State: 'rollback_started' } })
+  t.regex(await problems(), /Swarm is rolling it back[^`]*$/)
+})
+
+test('a service that uses up its attempts after the plan was made still moves, and returns', async t => {
+  const { migrate, placesOf, swarm } = await startBoth(t)
+  swarm.addService('app', { on: ['node2'] })
+  const confirm = async () => {
+    Object.assign(swarm.tasks[0], { DesiredState: 'shutdown', Status: { ...swarm.tasks[0].Status, State: 'failed' } })
+  }
+  t.is((await migrate({ confirm })).error, '')
+  t.deepEqual(await placesOf('app'), ['node2'])
+  t.is((await migrate({ rollback: true })).error, '')
+  t.deepEqual([nodesOf(swarm, 'app'), swarm.services[0].Spec.Labels], [['node2'], {}])
+})
+
+test('a plan that no longer holds is not reported as an outage', async t => {
+  const { migrate, swarm } = await startBoth(t)
+  swarm.addService('once', { on: ['node1', 'node2'], restart: 'none' })
+  const { error } = await migrate({ confirm: async () => swarm.complete('once') })
+  t.regex(error, /has completed or started since the plan was made; no further service was stopped/)
+  t.deepEqual(nodesOf(swarm, 'once'), ['node2'])
+})
+
+test('the dry run adds the reservations of the plan to those of the services in tapmesh', async t => {
+  const { client, migrate, placesOf, swarm } = await startBoth(t)
+  const bytes = Math.ceil((await client.node('node2')).resources.memoryOctets * 0.6)
+  await client.createService({ name: 'cache', image: 'local/app:1', constraints: ['node.hostname==node2'],
+    resources: { reserveMemoryOctets: bytes } })
+  await until(async () => (await client.service('cache')).running === 1, 'the task')
+  const db = swarm.addService('db', { on: ['node2'], container: volume('data') })
+  db.Spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: bytes } }
+  swarm.addVolume('node2', 'data', 'rows')
+  t.regex((await migrate({ dryRun: true })).output, /Problems:\n.*node node2: .*cache, db would reserve .* of memory/)
+  await client.removeService('cache')
+  t.is((await migrate()).error, '')
+  t.deepEqual(await placesOf('db'), ['node2'])
+})
+
+test('another config does not replace the journal', async t => {
+  const { client, migrate, swarm } = await startBoth(t)
+  swarm.addService('web', { on: ['node1'] })
+  await migrate()
+  await t.throwsAsync(client.createConfig({ name: JOURNAL_CONFIG, data: btoa('notes') }), { message: /already exists/ })
+  t.is((await migrate({ rollback: true })).error, '')
+})

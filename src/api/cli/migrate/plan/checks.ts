@@ -7,11 +7,13 @@ import type { Client, ServiceView } from '../../../client.ts'
 import { entryOf, type Member } from '../member.ts'
 import type { CheckRequest } from '../node/check.ts'
 import type { VolumeCopy } from '../node/volumes.ts'
+import { runningSlotsOf } from '../record.ts'
 import { transferSecrets } from '../secrets.ts'
 import type { Session } from '../swarm.ts'
 import { type Findings, refusalOf } from './findings.ts'
 import { type PairedHost, takesJobs } from './hosts.ts'
-import { creationOf, ingressPortsOf, type PlannedService, runningSlotsOf } from './services.ts'
+import { checkReservations } from './reservations.ts'
+import { creationOf, ingressPortsOf, type PlannedService } from './services.ts'
 import type { Plan } from './shape.ts'
 import { mountsOn, slotsOn } from './slot-mounts.ts'
 
@@ -56,6 +58,7 @@ export async function checkBeforeStop(session: Session, plan: Plan, own: readonl
     return !isThere
   })
   await checkServices(client, fresh, plan)
+  await checkReservations(client, fresh, own, hosts, plan)
   await checkContents(client, plan)
   const refusal = services.length === 0 ? null : await refusalOf(() => journal.check(services.map(entryOf)))
   if (refusal !== null) problems.push(`the journal of the migration cannot be stored: ${refusal}`)

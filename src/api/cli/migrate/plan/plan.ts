@@ -13,7 +13,7 @@ import { firewallFindings, pairHosts, takesJobs } from './hosts.ts'
 import { planImages } from './images.ts'
 import { planNetworks, planPool } from './networks.ts'
 import { planConfigs, planSecrets } from './objects.ts'
-import { pinnedImage, type PlannedService, planService, portsOf } from './services.ts'
+import { type Cluster, pinnedImage, type PlannedService, planService, portsOf } from './services.ts'
 import type { Group, Plan } from './shape.ts'
 import { type PlannedCopy, planVolumes, withRealOptions } from './volumes.ts'
 
@@ -37,30 +37,9 @@ export async function makePlan(session: Session, options: PlanOptions): Promise<
   const retried = await exhausted(session, selected.flatMap(({ moved }) => moved), own)
   const isIdle = members.length + retried.length + copyVolumes.length + findings.problems.length === 0
 
-  const { level, nodes: levels } = await client.featureLevel()
-  const older = levels.filter(node => node.level < FEATURE_LEVEL).map(({ name }) => name)
-  const present = await client.nodes()
-  const request = {
-    images: [...new Set(members.flatMap(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image ?? []))]
-      .map(image => pinnedImage(image).reference),
-    ports: members.flatMap(({ record }) => portsOf(record)),
-  }
-  const reports = await session.nodes.run('inspect',
-    new Map(present.filter(node => takesJobs(node) && !older.includes(node.name)).map(node => [node, request])))
-  const ofHosts = members.length > 0 ? findings : makeFindings()
-  const hosts = pairHosts(swarm, present, reports, ofHosts)
-    .map(host => (members.length > 0 ? host : { ...host, labelsAdd: {}, drains: false }))
-  for (const { Description: { Hostname }, ID } of swarm.nodes) {
-    if (hosts.some(host => host.swarm.ID === ID && host.report !== null)) continue
-    findings.notes.push(
-      `node ${Hostname}: ITS VOLUMES ARE NEITHER LISTED NOR COPIED; that needs an active tapmesh node there`,
-    )
-  }
-  const nodes = present.map(node => hosts.find(host => host.node.id === node.id)?.node ?? node)
-  if (members.length > 0) findings[ignoreFirewall ? 'notes' : 'problems'].push(...firewallFindings(reports))
+  const cluster = await inspectCluster(session, swarm, members, ignoreFirewall, findings)
+  const { hosts } = cluster
   checkAnonymousVolumes(members, hosts, discardAnonymousVolumes, findings)
-
-  const cluster = { swarm, hosts, nodes, keepsCompleted: level >= FEATURES.completedSlots }
   const planned = members.flatMap(member => planService(member, cluster, findings) ?? [])
     .map(service => withRealOptions(service, hosts, findings))
   const copies = planVolumes({ swarm, services: planned, hosts, requested: copyVolumes,
@@ -87,6 +66,32 @@ export async function makePlan(session: Session, options: PlanOptions): Promise<
   await checkBeforeStop(session, plan, own)
   findings.notes.push(...generalNotes(services))
   return plan
+}
+
+/** Runs a job on each node. If no service moves, the nodes only list their volumes, and nothing about them changes. */
+async function inspectCluster({ client, nodes: jobs }: Session, swarm: Swarm, members: readonly Member[],
+  ignoreFirewall: boolean, findings: Findings): Promise<Cluster> {
+  const { level, nodes: levels } = await client.featureLevel()
+  const older = levels.filter(node => node.level < FEATURE_LEVEL).map(({ name }) => name)
+  const present = await client.nodes()
+  const request = {
+    images: [...new Set(members.flatMap(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image ?? []))]
+      .map(image => pinnedImage(image).reference),
+    ports: members.flatMap(({ record }) => portsOf(record)),
+  }
+  const reports = await jobs.run('inspect',
+    new Map(present.filter(node => takesJobs(node) && !older.includes(node.name)).map(node => [node, request])))
+  const hosts = members.length > 0 ? pairHosts(swarm, present, reports, findings)
+    : pairHosts(swarm, present, reports, makeFindings()).map(host => ({ ...host, labelsAdd: {}, drains: false }))
+  for (const { Description: { Hostname }, ID } of swarm.nodes) {
+    if (hosts.some(host => host.swarm.ID === ID && host.report !== null)) continue
+    findings.notes.push(
+      `node ${Hostname}: ITS VOLUMES ARE NEITHER LISTED NOR COPIED; that needs an active tapmesh node there`,
+    )
+  }
+  if (members.length > 0) findings[ignoreFirewall ? 'notes' : 'problems'].push(...firewallFindings(reports))
+  const nodes = present.map(node => hosts.find(host => host.node.id === node.id)?.node ?? node)
+  return { swarm, hosts, nodes, keepsCompleted: level >= FEATURES.completedSlots }
 }
 
 /** The services of a group that have yet to move share the ID of the migration, which their volumes get. */

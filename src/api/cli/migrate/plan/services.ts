@@ -8,16 +8,15 @@ import { digestOf, repositoryOf, withTag } from '../../../../cluster/services/sp
 import type { Pinned, ServiceInput } from '../../../../cluster/services/spec/requests.ts'
 import type { NodeView, ServiceCreate } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
-import { completedNotes, isRenumbered, withoutCompleted } from '../completed.ts'
-import { hasLocalData, isRunning, isWanted, networksOf, type SwarmService, type SwarmSpec } from '../engine.ts'
+import { completedNotes, withoutCompleted } from '../completed.ts'
+import { hasLocalData, networksOf, type SwarmSpec } from '../engine.ts'
 import type { Member } from '../member.ts'
 import type { Port } from '../node/host.ts'
-import { hasTemplate, outdatedTasks } from '../outdated.ts'
-import { currentTasks, type MigrationRecord } from '../record.ts'
-import { networkNamed, type Swarm, usesSlot } from '../swarm.ts'
-import { failingSlots, stuckTask } from '../unsettled.ts'
+import { type MigrationRecord, runningSlotsOf } from '../record.ts'
+import { networkNamed, type Swarm } from '../swarm.ts'
 import type { Findings } from './findings.ts'
 import type { PairedHost } from './hosts.ts'
+import { stateProblem } from './state.ts'
 
 export type PlannedService = Member & Readonly<{
   request: ServiceInput & { name: string; pinned: Pinned }
@@ -38,13 +37,7 @@ export const portsOf = ({ ports }: MigrationRecord): Port[] =>
 export const ingressPortsOf = (record: MigrationRecord): Port[] =>
   portsOf({ ...record, ports: record.ports.filter(({ PublishMode }) => PublishMode !== 'host') })
 
-/** The slots whose task ran when it stopped, named as in a record. */
-export function runningSlotsOf({ record, spec }: Member): string[] {
-  const slots = record.nodes.flatMap((id, n) => id === null ? [] : spec.Mode.Global ? id : String(n + 1))
-  return slots.filter(slot => !record.idle?.includes(slot) && !record.completed?.includes(slot))
-}
-
-/** The IDs of their Swarm nodes. */
+/** The IDs of the Swarm nodes on which it ran when it stopped. */
 export const runningNodesOf = (member: Member): string[] => [...new Set(runningSlotsOf(member)
   .map(slot => (member.spec.Mode.Global ? slot : member.record.nodes[Number(slot) - 1]!)))]
 
@@ -86,7 +79,8 @@ export function planService(member: Member, { hosts, keepsCompleted, nodes, swar
   const running = runningNodesOf(member)
   const used = hosts.filter(host => running.includes(host.swarm.ID))
   const eligible = nodes.filter(node => mayRunOn({ request }, node))
-  checkState(member, swarm, eligible.length > 1, refuse)
+  const problem = stateProblem(member, swarm, eligible.length > 1)
+  if (problem !== undefined) refuse(problem)
   for (const warning of warnings) note(warning)
   if (input.dockerApi === undefined && input.mounts?.some(isDockerSocketMount) === true) {
     note(`its Docker socket will be that of tapmesh, and read-only without the service label ${DOCKER_API_LABEL}=full`)
@@ -128,66 +122,6 @@ export function creationOf({ keepsCompleted, record, request, spec }: PlannedSer
   return { ...request, replicas: nodes.length, origins: Object.fromEntries(nodes.map((id, n) => [n + 1,
     { node: idOf(id), ...keepsCompleted && completed.includes(String(n + 1)) && { isComplete: true } }]
   )) }
-}
-
-/** An update that has replaced all tasks only watches them. */
-function isUpToDate(service: SwarmService, { tasks }: Swarm): boolean {
-  const wanted = tasks.filter(task => task.ServiceID === service.ID && isWanted(task))
-  return wanted.every(task => isRunning(task) && hasTemplate(task.Spec, service.Spec))
-    && outdatedTasks(service, wanted).length === 0
-}
-
-function checkState(member: Member, swarm: Swarm, mayMove: boolean, refuse: (text: string) => void): void {
-  const { isFresh, isRestarted, record, spec, swarm: service } = member
-  const waitingSlot = record.idle?.find(slot =>
-    runningSlotsOf(member).some(later => Number(later) > Number(slot))
-    && swarm.tasks.some(task =>
-      task.ServiceID === service.ID && String(task.Slot) === slot && isWanted(task) && !task.NodeID
-    )
-  )
-  const stuck = stuckTask(service, swarm.tasks)
-  const failing = hasLocalData(spec) && mayMove ? failingSlots(service, swarm.tasks)[0] : undefined
-  if (record.phase === 'returning' || record.phase === 'restoring') {
-    refuse(`its rollback was interrupted; finish it with \`tapmesh migrate --rollback ${spec.Name}\``)
-  } else if (!isFresh) {
-    if (!isRestarted) return
-    refuse('it was started again in Swarm after the migration had stopped it, so its copies are outdated; run '
-      + `\`tapmesh migrate --rollback ${spec.Name}\` first${
-        record.phase !== 'moved' ? ''
-          : `, or keep it in tapmesh with \`docker service rm ${spec.Name}\``
-      }`)
-  } else if (['updating', 'rollback_started'].includes(service.UpdateStatus?.State ?? '')
-    && !isUpToDate(service, swarm)) {
-    refuse(`Swarm is updating it; wait until that has finished, or run \`docker service rollback ${spec.Name}\``)
-  } else if (outdatedTasks(service, swarm.tasks).length > 0) {
-    const cause = service.UpdateStatus?.State?.endsWith('paused') === true ? ', because Swarm has paused an update' : ''
-    refuse(`running tasks differ from its specification${cause}, and neither system could start them again; run `
-      + `\`docker service rollback ${spec.Name}\`, or update it to a version that works`)
-  } else if (stuck !== undefined) {
-    refuse(
-      `Swarm has shut down its task ${stuck.ID}, and still lists it as ${stuck.Status.State}; restart Docker on ${
-        swarm.nodes.find(({ ID }) => ID === stuck.NodeID)?.Description.Hostname ?? stuck.NodeID
-      }`,
-    )
-  } else if (failing !== undefined) {
-    refuse(`slot ${failing} keeps failing, and Swarm may start it on another node each time, away from its data; run `
-      + `\`docker service rollback ${spec.Name}\`, fix it and wait a minute, or scale it to 0`)
-  } else if (isRenumbered(spec, record) && usesSlot(spec, swarm)) {
-    refuse(
-      'some of its slots have completed, and after a rollback, later ones would get their numbers; wait until all have '
-        + `completed, or run them again with \`docker service update --force ${spec.Name}\``,
-    )
-  } else if (usesSlot(spec, swarm) && hasLocalData(spec) && waitingSlot !== undefined) {
-    refuse(
-      `it uses {{.Task.Slot}}, and its slot ${waitingSlot} waits for a node, so after a rollback it would take that of a `
-        + 'later slot; make room for it in Swarm first, for example with another node',
-    )
-  } else if (usesSlot(spec, swarm)) {
-    const slots = currentTasks(service, swarm.tasks).flatMap(({ Slot }) => Slot ?? [])
-    if (slots.every((slot, n) => slot === n + 1)) return
-    refuse(`it uses {{.Task.Slot}} and has the slots ${slots.join(', ')}, but would get 1 to ${slots.length}; scale it `
-      + `to ${slots.at(-1)} in Swarm first`)
-  }
 }
 
 /** With names and tapmesh's IDs in the place of Swarm's. */
