@@ -35,7 +35,7 @@ t.test('the command gets the tree, Node and variables; its output, logs and exit
   t.teardown(() => guest.stop())
   t.equal(await within('the command exits', guest.ended, PREPARE_TIMEOUT_MS), 42)
   t.equal(guest.stdout, `${ROOT} yes 7 unset\n${process.version}\nlo\n`)
-  t.equal(guest.stderr.replace(/^guest: (building|waiting) .*\n/gm, ''), 'x'.repeat(300_000))
+  t.equal(guest.stderr.replace(/^guest: (building|waiting|using) .*\n/gm, ''), 'x'.repeat(300_000))
   t.equal(readFileSync(join(logs, 'log'), 'utf8'), 'kept\n')
   t.notOk(existsSync(discarded))
 })

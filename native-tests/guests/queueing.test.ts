@@ -24,7 +24,8 @@ const MARGIN_MS = 3
 const TAPMESH = { bulk: 'tm-bulk', light: 'tm-light', bulkAddress: '10.0.1.102', lightAddress: '10.0.1.112' }
 const KERNEL = { bulk: 'kernel', light: 'kernel', bulkAddress: '10.0.9.2', lightAddress: '10.0.9.2' }
 
-const guest = await Guest.boot('6.1')
+// On the host's clock, other jobs would add to the delays.
+const guest = await Guest.boot('6.1', { clock: 'instructions' })
 const lab = new PackageLab(guest)
 t.teardown(() => lab.keepLogs().finally(() => guest.stop()))
 

@@ -2,6 +2,8 @@
 
 export type Images = Readonly<{
   arch: 'amd64' | 'arm64'
+  /** "kvm" if this machine can run the kernel that way; "tcg" is QEMU's emulation. */
+  accelerator: 'kvm' | 'tcg'
   /** The root file system: this machine's own, Debian without an init system, or Debian with systemd. */
   kind: 'host' | 'unpacked' | 'systemd'
   /** Contains vmlinuz, modules/ and initramfs/. */
