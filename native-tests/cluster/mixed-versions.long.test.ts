@@ -7,38 +7,29 @@ import { type Manifest, ownManifest } from '../../src/base/version.ts'
 import { joinThrough } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
-import { FOURTH_RELEASE, hasTimers, LEVEL_4_RELEASE, LEVEL_7_RELEASE, PREVIOUS_RELEASE, RELEASE, RELEASE_0_3_0,
-  SECOND_RELEASE, THIRD_RELEASE, useRelease } from '../harness/release.ts'
+import { hasTimers, RELEASE, RELEASES, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 
 const { version } = ownManifest()
 const CURRENT = 'node1'
-const BUILDS = [
-  { node: 'node2', commit: RELEASE, hasDoctor: false },
-  { node: 'node3', commit: SECOND_RELEASE, hasDoctor: true },
-  { node: 'node4', commit: THIRD_RELEASE, hasDoctor: true },
-  { node: 'node5', commit: FOURTH_RELEASE, hasDoctor: true },
-  { node: 'node6', commit: LEVEL_4_RELEASE, hasDoctor: true },
-  { node: 'node7', commit: RELEASE_0_3_0, hasDoctor: true },
-  { node: 'node8', commit: LEVEL_7_RELEASE, hasDoctor: true },
-  { node: 'node9', commit: PREVIOUS_RELEASE, hasDoctor: true },
-] as const
+/** Runs each release in turn. */
+const OLD = 'node2'
 /** No node is declared dead, however slow the machine is. */
 const failureDetectionMultiplier = 60
 
-const lab = useLab({ nodes: 9, daemons: false, timers: { failureDetectionMultiplier },
+const lab = useLab({ nodes: 2, daemons: false, timers: { failureDetectionMultiplier },
   needs: { tools: ['git', 'tar'], commit: RELEASE } })
 
-async function checkVersions(t: Test, old: string, oldVersion: string, hasDoctor: boolean): Promise<void> {
-  for (const node of [CURRENT, old]) {
+async function checkVersions(t: Test, oldVersion: string, hasDoctor: boolean): Promise<void> {
+  for (const node of [CURRENT, OLD]) {
     const nodes = await until(`${node} lists two ready nodes`, async () => {
       const ready = (await lab.client(node).nodes()).filter(({ status }) => status === 'Ready')
       return ready.length === 2 ? ready : null
     })
-    t.same(Object.fromEntries(nodes.map(one => [one.name, one.version])), { [CURRENT]: version, [old]: oldVersion })
-    if (oldVersion === version || (node === old && !hasDoctor)) continue
+    t.same(Object.fromEntries(nodes.map(one => [one.name, one.version])), { [CURRENT]: version, [OLD]: oldVersion })
+    if (oldVersion === version || (node === OLD && !hasDoctor)) continue
     const { findings } = (await lab.client(node).doctor()).checks.find(({ name }) => name === 'versions')!
-    t.same(findings.map(finding => finding.node), [old], `the doctor of ${node} reports the older node`)
+    t.same(findings.map(finding => finding.node), [OLD], `the doctor of ${node} reports the older node`)
     t.match(findings[0]?.text, version)
   }
 }
@@ -55,18 +46,21 @@ lab.test("Docker's client accepts the version", async t => {
   t.equal(await lab.out(CURRENT, ...docker, 'info', '--format', '{{.ServerVersion}}'), `${version}\n`)
 }, { dockerClients: true })
 
-for (const { commit, hasDoctor, node } of BUILDS) {
+for (const commit of RELEASES) {
   const tree = useRelease(lab.lacks === false, failureDetectionMultiplier, commit)
-  const old = new Lab({ nodes: 9, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
+  const old = new Lab({ nodes: 2, tree, timers: hasTimers(commit) && { failureDetectionMultiplier } })
   lab.test(`release ${commit} admits this tree, and joins it`, async t => {
     const released = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8')) as Manifest
-    await old.daemon(node, 'start')
-    for (const [first, second] of [[node, CURRENT], [CURRENT, node]] as const) {
+    t.teardown(async () => {
+      await lab.daemon(OLD, 'stop')
+      await lab.sh(OLD, 'rm -rf /var/lib/tapmesh/*')
+    })
+    await old.daemon(OLD, 'start')
+    for (const [first, second] of [[OLD, CURRENT], [CURRENT, OLD]] as const) {
       await lab.client(first).initCluster({ name: 'lab' })
       await joinThrough(lab, first, second, 'manager')
-      await checkVersions(t, node, released.version, hasDoctor)
+      await checkVersions(t, released.version, commit !== RELEASE)
       for (const member of [second, first]) await lab.client(member).leaveCluster(true)
     }
-    await lab.daemon(node, 'stop')
   })
 }

@@ -17,8 +17,10 @@ export const LEVEL_7_RELEASE = 'f05bce78'
 export const LEVEL_8_RELEASE = '70b984c0'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
 export const PREVIOUS_RELEASE = 'c429ee40'
-export type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof THIRD_RELEASE | typeof FOURTH_RELEASE
-  | typeof LEVEL_4_RELEASE | typeof RELEASE_0_3_0 | typeof LEVEL_7_RELEASE | typeof LEVEL_8_RELEASE | typeof PREVIOUS_RELEASE
+/** Every one of them. */
+export const RELEASES = [RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, LEVEL_4_RELEASE, RELEASE_0_3_0,
+  LEVEL_7_RELEASE, PREVIOUS_RELEASE, LEVEL_8_RELEASE] as const
+export type Release = typeof RELEASES[number]
 
 export const hasTimers = (commit: Release): boolean => commit !== RELEASE && commit !== SECOND_RELEASE
 
