@@ -1,8 +1,11 @@
 // What scripts/test counts: tests, not assertions, whatever the runners print around them. And that
 // scripts/setup, which it calls first, does nothing when everything is installed.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { filesIn, ROOT } from '../../scripts/conventions/files.ts'
 import { exec } from '../../src/base/exec.ts'
+import { hidingPrefix, isManual } from '../../scripts/test.d/manual.ts'
 import { failuresText, judgeSkip } from '../../scripts/test.d/report.ts'
 import { TapReader } from '../../scripts/test.d/tap.ts'
 import type { Result, Style } from '../../scripts/test.d/tap.ts'
@@ -169,4 +172,13 @@ t.test('wrong words are answered with usage and exit code 2', async t => {
   for (const [command, words, says] of rows) {
     t.match(await exec([join(SCRIPTS, command), ...words], TIMEOUT_MS), { code: 2, stderr: says }, command)
   }
+})
+
+t.test('a job without the manual can read exactly the files that its recorded pass depends on', async t => {
+  const paths = filesIn()
+  const script = 'for path; do if { : <"$path"; } 2>/dev/null; then echo "$path"; fi; done'
+  const { stdout } = await exec(['env', '-C', ROOT, ...hidingPrefix(ROOT, paths)!, 'bash', '-c', script, 'bash', ...paths],
+    DEADLINE_MS)
+  t.same(stdout.trim().split('\n'), paths.filter(path => !isManual(path)))
+  t.match(readFileSync(join(ROOT, 'README.md'), 'utf8'), 'tapmesh', 'other processes still see it')
 })

@@ -1,9 +1,16 @@
 // Groups the test files of the tree into jobs, the units that run in parallel.
 import { isIn, isNative, setOf, type TestSet } from './sets.ts'
 
-export type Job = Readonly<{ name: string; kind: 'checks' | 'unit' | 'native'; set: TestSet; files: readonly string[] }>
+export type Job = Readonly<{
+  name: string
+  kind: 'checks' | 'unit' | 'native'
+  set: TestSet
+  files: readonly string[]
+  /** It is also in the soak set, at a larger size. */
+  soaks: boolean
+}>
 
-const CHECKS: Job = { name: 'checks', kind: 'checks', set: 'gate', files: [] }
+const CHECKS: Job = { name: 'checks', kind: 'checks', set: 'gate', files: [], soaks: false }
 /** "// job: NAME [POSITION]". Native files of one set with the same NAME run in one process, and share a lab. */
 const JOB_LINE = /^\/\/ job: (.+?)(?: (\d+))? *$/m
 
@@ -24,8 +31,9 @@ export function allJobs(paths: readonly string[], read: (path: string) => string
   const positionOf = (file: string): number => Number(JOB_LINE.exec(read(file))?.[2] ?? Number.MAX_SAFE_INTEGER)
   const jobOf = ([name, files]: [string, string[]]): Job => {
     const set = setOf(files[0]!)
-    if (!isNative(files[0]!)) return { name, kind: 'unit', set, files }
-    return { name, kind: 'native', set, files: files.sort((a, b) => positionOf(a) - positionOf(b)) }
+    const soaks = name !== 'unit' && files.some(file => read(file).includes('soakSized('))
+    if (!isNative(files[0]!)) return { name, kind: 'unit', set, soaks, files }
+    return { name, kind: 'native', set, soaks, files: files.sort((a, b) => positionOf(a) - positionOf(b)) }
   }
   return [CHECKS, ...Array.from(byName, jobOf)]
 }

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
 import { ROOT } from './program.ts'
 
-const SCOPES = ['ci', 'release', 'full', 'full-only'] as const
+const SCOPES = ['ci', 'release', 'soak', 'full', 'full-only'] as const
 const STAGES = ['types', 'unit', 'native', 'package'] as const
 const SWITCHES = [...SCOPES, ...STAGES, 'changed', 'resume', 'list', 'coverage', 'save-costs', 'save-passes'] as const
 const VALUED = ['since', 'shard', 'repeat', 'kernel'] as const
@@ -38,7 +38,7 @@ const OBSOLETE: Readonly<Partial<Record<Name, string>>> = {
 }
 /** The first option of a row needs one of the others. */
 const NEEDS: readonly (readonly [Name, ...Name[]])[] = [
-  ['shard', 'ci', 'release'],
+  ['shard', 'ci', 'release', 'soak'],
   ['resume', 'release'],
 ]
 /** At most one option of each row. A run in a guest or with coverage is no proof for a release. */

@@ -10,7 +10,9 @@ const TEST_FILES = [
     .map(native),
 ]
 const JOBS = allJobs([...TEST_FILES, 'src/path/a.ts', 'src/path/a.test-kit.ts'],
-  path => path.includes('/x/') ? '// A test.\n// job: shared\n' : '')
+  path =>
+    path.includes('/x/') ? '// A test.\n// job: shared\n'
+      : /soak|daemons|fuzz\.test/.test(path) ? 'soakSized(1, 2)' : '')
 const GATE = ['checks', 'unit', 'shared.gate']
 const CI = ['new/a', 'shared.ci', 'tooling/demo.ci', 'src/path/daemons.ci']
 const SLOW = [...CI, 'new/soak.long', 'package/deb', 'src/path/fuzz.long']
@@ -30,6 +32,8 @@ for (const [line, names] of [
   ['--full', [...GATE, ...SLOW]],
   ['--full-only', SLOW],
   ['--release', [...GATE, ...SLOW, 'guests/old']],
+  ['--soak', ['new/soak.long', 'src/path/daemons.ci']],
+  ['--soak new/', ['new/soak.long']],
   ['--package', ['package/deb']],
   ['x/two guests/', ['shared.gate', 'guests/old']],
   ['--kernel 6.1', ['shared.gate']],
@@ -80,6 +84,7 @@ for (const [line, message] of [
   ['--repeat 0', '--repeat: "0" is not a number from 1 to 10000'],
   ['--repeat 2 --repeat 3', '--repeat is given twice'],
   ['--resume', '--resume needs --release'],
+  ['--release --soak', '--release and --soak cannot be combined'],
   ['--release --unit', '--release and --unit cannot be combined'],
   ['--release --shard 1 x/one', '--shard selects the files itself; remove it or "x/one"'],
   ['--release --shard 3/2', '--shard: "3" is not a number from 1 to 2'],

@@ -34,6 +34,8 @@ function isInScope(job: Job, { filters, scope, stages }: Options): boolean {
       return job.set !== 'gate' && (isNamed || !hasGuest(job))
     case 'release':
       return true
+    case 'soak':
+      return job.soaks
   }
 }
 

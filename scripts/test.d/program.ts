@@ -17,6 +17,8 @@ const KILL_AFTER_MS = 10_000
 export type Exit = Readonly<{ problem: string | null; stderr: string }>
 type Surroundings = Readonly<{
   env?: Readonly<Record<string, string>>
+  /** Words before the command, which prepare its process and then execute it. */
+  prefix?: readonly string[]
   /** Gets all of stdout and stderr. */
   logFile?: string
 }>
@@ -41,8 +43,8 @@ export function interrupt(): void {
 }
 
 export function runProgram(command: readonly string[], options: RunOptions): Promise<Exit> {
-  const { env, logFile = '/dev/null', onLine, timeoutMs } = options
-  const [program = '', ...args] = command
+  const { env, logFile = '/dev/null', onLine, prefix = [], timeoutMs } = options
+  const [program = '', ...args] = [...prefix, ...command]
   const log = openSync(logFile, 'a')
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(program, args, {

@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { digestOfTree, Progress } from './progress.ts'
+import { digestsOfTree, Progress } from './progress.ts'
 
 function setUp(t) {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-progress-'))
@@ -14,7 +14,7 @@ function setUp(t) {
     paths.add(path)
   }
   edit('source', 'one')
-  const open = () => new Progress(join(root, 'progress'), () => digestOfTree(root, [...paths]))
+  const open = () => new Progress(join(root, 'progress'), () => digestsOfTree(root, [...paths]))
   return { root, edit, open, passed: () => ['x/a', 'x/b', 'c'].filter(job => open().hasPassed(job)) }
 }
 
@@ -51,6 +51,17 @@ test('a file that git ignores, such as the result of a benchmark, is no change',
   t.deepEqual(passed(), [])
   edit('tracked.json', 'one')
   edit('untracked', '')
+  t.deepEqual(passed(), [])
+})
+
+test('a change of the manual discards only the passes of the jobs that could read it', t => {
+  const { edit, open, passed } = setUp(t)
+  edit('CHANGELOG.md', 'one')
+  open().record('x/a', true, 'withoutManual')
+  open().record('x/b', true)
+  edit('CHANGELOG.md', 'two')
+  t.deepEqual(passed(), ['x/a'])
+  edit('source', 'two')
   t.deepEqual(passed(), [])
 })
 

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { isManual } from './manual.ts'
 
 /** Benchmarks and captures leave files that git ignores. An exported tree has no ignored files. */
 function withoutIgnored(root: string, paths: readonly string[]): string[] {
@@ -13,36 +14,42 @@ function withoutIgnored(root: string, paths: readonly string[]): string[] {
   return paths.filter(path => !ignored.has(path))
 }
 
-export function digestOfTree(root: string, paths: readonly string[]): string {
+/** Of the whole tree, and of what a job can read while the manual is hidden. */
+export type Digests = Readonly<{ whole: string; withoutManual: string }>
+
+export function digestsOfTree(root: string, paths: readonly string[]): Digests {
   const isExecutable = (path: string): boolean => (statSync(join(root, path)).mode & 0o100) !== 0
   const files = withoutIgnored(root, paths)
-    .map(path => [path, isExecutable(path), hash('sha256', readFileSync(join(root, path)))])
-  return hash('sha256', JSON.stringify(files))
+    .map(path => [path, isExecutable(path), hash('sha256', readFileSync(join(root, path)))] as const)
+  const digestOf = (some: typeof files): string => hash('sha256', JSON.stringify(some))
+  return { whole: digestOf(files), withoutManual: digestOf(files.filter(([path]) => !isManual(path))) }
 }
 
-/** Each job that has passed has a file with the digest of its tree, so several shards can run in one checkout. */
+/** Each job that has passed has a file with the digest of what it could read, so several shards can run in one checkout. */
 export class Progress {
   readonly #directory: string
-  readonly #readDigest: () => string
-  readonly #digest: string
+  readonly #readDigests: () => Digests
+  readonly #digests: Digests
 
-  constructor(directory: string, readDigest: () => string) {
+  constructor(directory: string, readDigests: () => Digests) {
     this.#directory = directory
-    this.#readDigest = readDigest
-    this.#digest = readDigest()
+    this.#readDigests = readDigests
+    this.#digests = readDigests()
   }
 
   hasPassed(job: string): boolean {
-    return existsSync(this.#fileOf(job)) && readFileSync(this.#fileOf(job), 'utf8') === this.#digest
+    return existsSync(this.#fileOf(job))
+      && Object.values(this.#digests).includes(readFileSync(this.#fileOf(job), 'utf8'))
   }
 
+  /** The manual always counts here: replacing a page removes the mount that hides it from a running job. */
   hasTreeChanged(): boolean {
-    return this.#readDigest() !== this.#digest
+    return this.#readDigests().whole !== this.#digests.whole
   }
 
-  record(job: string, hasPassed: boolean): void {
+  record(job: string, hasPassed: boolean, readable: keyof Digests = 'whole'): void {
     mkdirSync(this.#directory, { recursive: true })
-    if (hasPassed && !this.hasTreeChanged()) writeFileSync(this.#fileOf(job), this.#digest)
+    if (hasPassed && !this.hasTreeChanged()) writeFileSync(this.#fileOf(job), this.#digests[readable])
     else rmSync(this.#fileOf(job), { force: true })
   }
 

@@ -6,16 +6,17 @@ import { join } from 'node:path'
 import { UsageError } from '../../src/base/errors.ts'
 import { filesIn, read } from '../conventions/files.ts'
 import { newCoverageDirectory, reportCoverage } from './coverage.ts'
-import { allJobs, type Job } from './jobs.ts'
+import { allJobs, hasGuest, type Job } from './jobs.ts'
 import { newRunDirectory, shownPath } from './logs.ts'
+import { hidingPrefix, needsManual } from './manual.ts'
 import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
 import { planOf } from './plan.ts'
 import { CACHE, interrupt, isInterrupted, ROOT } from './program.ts'
-import { digestOfTree, Progress } from './progress.ts'
+import { digestsOfTree, Progress } from './progress.ts'
 import { durationText, totals } from './report.ts'
 import { type JobReport, type Run, runJobs } from './runner.ts'
-import { countText, failureLines, jobLine, planText } from './summary.ts'
+import { countText, cpuLines, failureLines, jobLine, planText } from './summary.ts'
 
 const print = (lines: readonly string[]): void => lines.forEach(line => console.log(line))
 const hasPassed = ({ results }: JobReport): boolean => results.every(({ outcome }) => outcome !== 'failed')
@@ -30,8 +31,10 @@ function installFor(jobs: readonly Job[], { kernel }: Options): void {
   }
   const args = native.some(({ set }) => set !== 'gate') ? ['--full'] : []
   if (spawnSync(join(ROOT, 'scripts', 'setup'), args, { stdio: 'inherit' }).status !== 0) process.exit(1)
-  if (kernel === null) return
-  const { status } = spawnSync(join(ROOT, 'scripts', 'guest'), ['prepare', kernel], { stdio: ['ignore', 'ignore', 2] })
+  // This also reports whether guests use KVM.
+  const target = kernel ?? (jobs.some(hasGuest) ? '6.1' : null)
+  if (target === null) return
+  const { status } = spawnSync(join(ROOT, 'scripts', 'guest'), ['prepare', target], { stdio: ['ignore', 'ignore', 2] })
   if (status !== 0) process.exit(status === 2 ? 2 : 1)
 }
 
@@ -45,7 +48,8 @@ function newReleasesDirectory(): string {
 async function environmentFor(jobs: readonly Job[], { kernel, scope }: Options,
   coverage: string | null): Promise<Run['envOf']> {
   const common: Record<string, string> = coverage === null ? {} : { NODE_V8_COVERAGE: coverage }
-  const sized = scope === 'gate' || scope === 'ci' ? common : { ...common, TAPMESH_SIZE: 'full' }
+  const sized = scope === 'gate' || scope === 'ci' ? common
+    : { ...common, TAPMESH_SIZE: scope === 'soak' ? 'soak' : 'full' }
   const native: Record<string, string> = { ...sized }
   if (jobs.some(({ kind }) => kind === 'native')) {
     // A guest has its own /tmp.
@@ -54,7 +58,7 @@ async function environmentFor(jobs: readonly Job[], { kernel, scope }: Options,
     if (coverage === null) native['PACKAGED_TREE'] = await buildPackagedTree()
   }
   // A unit test of the gate has a long file that runs it at its full size.
-  return ({ kind, set }) => kind === 'native' ? native : set === 'ci' ? sized : common
+  return ({ kind, set }) => kind === 'native' ? native : set === 'ci' || scope === 'soak' ? sized : common
 }
 
 /** @returns the outcome and the time, for the summary */
@@ -86,10 +90,10 @@ async function main(options: Options): Promise<number> {
   for (const note of options.notes) console.error(`test: note: ${note}`)
   const planned = planOf(allJobs(filesIn(), read), options)
   const progress = options.scope === 'release'
-    ? new Progress(join(CACHE, 'passed-jobs'), () => digestOfTree(ROOT, filesIn()))
+    ? new Progress(join(CACHE, 'passed-jobs'), () => digestsOfTree(ROOT, filesIn()))
     : null
   const jobs = planned.filter(({ name }) => !(options.resumes && progress!.hasPassed(name)))
-  if (options.resumes) console.log(`resuming: ${countText(planned.length - jobs.length, 'job')} passed on this tree`)
+  if (options.resumes) console.log(`resuming: ${countText(planned.length - jobs.length, 'job')} passed on these files`)
   const title = titleOf(options)
   console.log(`${title}: ${planText(jobs)}`)
   if (options.listsOnly) {
@@ -101,22 +105,28 @@ async function main(options: Options): Promise<number> {
   const coverage = options.hasCoverage ? newCoverageDirectory() : null
   const envOf = await environmentFor(jobs, options, coverage)
   const logDirectory = newRunDirectory()
+  const hiding = progress === null ? null : hidingPrefix(ROOT, filesIn())
+  const withoutManual = new Set(hiding === null ? [] : jobs.filter(job => !needsManual(job, read)))
+  const prefixOf = (job: Job): string[] => withoutManual.has(job) ? hiding! : []
   const reports: JobReport[] = []
   const onJob = (report: JobReport): void => {
     reports.push(report)
-    progress?.record(report.job.name, reports.filter(({ job }) => job === report.job).every(hasPassed))
+    progress?.record(report.job.name, reports.filter(({ job }) => job === report.job).every(hasPassed),
+      withoutManual.has(report.job) ? 'withoutManual' : 'whole')
   }
   // An earlier pass must not outlast a run that fails and is then killed.
   for (const { name } of jobs) progress?.record(name, false)
   // A second signal ends the run without a summary.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, interrupt)
-  const outcome = await runRounds(jobs, { options, logDirectory, envOf, onJob })
+  const outcome = await runRounds(jobs, { options, logDirectory, envOf, prefixOf, onJob })
   if (coverage !== null && !isInterrupted()) await reportCoverage(coverage)
 
   const results = reports.flatMap(report => report.results)
   const times = reports.flatMap(report => report.times)
-  writeFileSync(join(logDirectory, 'results.json'), JSON.stringify({ times, results }, null, 1))
-  print(['', ...failureLines(reports), `${title}: ${outcome}`, `logs: ${shownPath(logDirectory)}`, totals(results)])
+  const cpuSeconds = Object.fromEntries(reports.map(report => [report.job.name, report.cpuSeconds]))
+  writeFileSync(join(logDirectory, 'results.json'), JSON.stringify({ cpuSeconds, times, results }, null, 1))
+  print(['', ...cpuLines(reports), ...failureLines(reports), `${title}: ${outcome}`, `logs: ${shownPath(logDirectory)}`,
+    totals(results)])
   if (isInterrupted()) throw new Error('interrupted; the remaining tests did not run')
   if (progress?.hasTreeChanged()) throw new Error('the tree changed during the release set; run it again')
   return reports.every(hasPassed) ? 0 : 1

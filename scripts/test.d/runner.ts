@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { runChecks } from './checks.ts'
+import { openCpuMeter } from './cpu-meter.ts'
 import { hasGuest, type Job, runsFirst } from './jobs.ts'
 import { newJobDirectory, shownPath } from './logs.ts'
 import { runNative } from './native.ts'
@@ -15,12 +16,15 @@ export type JobReport = Readonly<{
   job: Job
   results: readonly Result[]
   times: readonly FileTime[]
+  /** Of all its processes; null if it was not measured. */
+  cpuSeconds: number | null
   logDirectory: string
 }>
 export type Run = Readonly<{
   options: Options
   logDirectory: string
   envOf: (job: Job) => Readonly<Record<string, string>>
+  prefixOf: (job: Job) => readonly string[]
   onJob: (report: JobReport) => void
 }>
 
@@ -28,24 +32,33 @@ export type Run = Readonly<{
 const PARALLEL_JOBS = 5
 /** These only detect hangs. */
 const TIMEOUT_SECONDS = { gate: 1200, ci: 3000, release: 3000, guest: 7200 }
-/** retention.long needs 86 CPU minutes, and shares two CPUs with four other jobs. */
-const UNIT_TIMEOUT_SECONDS = { gate: 3000, ci: 3000, release: 6 * 3600 }
+/** At its soak size, retention.long needs 86 CPU minutes, and shares two CPUs with four other jobs. */
+const LONG_TIMEOUT_SECONDS = 6 * 3600
 
-function start(job: Job, context: JobContext, { kernel }: Options): Promise<FileTime[]> {
-  if (job.kind === 'checks') return runChecks(context).then(() => [])
-  if (job.kind === 'unit') return runUnit(job.files, context, UNIT_TIMEOUT_SECONDS[job.set] * 1000)
-  const timeoutSeconds = TIMEOUT_SECONDS[kernel !== null || hasGuest(job) ? 'guest' : job.set]
-  return runNative(job.files, { ...context, timeoutSeconds, kernel })
+function timeoutSecondsOf(job: Job, { kernel, scope }: Options): number {
+  if (scope === 'soak') return LONG_TIMEOUT_SECONDS
+  if (job.kind === 'unit') return job.set === 'release' ? LONG_TIMEOUT_SECONDS : TIMEOUT_SECONDS.ci
+  return TIMEOUT_SECONDS[kernel !== null || hasGuest(job) ? 'guest' : job.set]
 }
 
-async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options }: Run): Promise<void> {
+function start(job: Job, context: JobContext, options: Options): Promise<FileTime[]> {
+  const timeoutSeconds = timeoutSecondsOf(job, options)
+  if (job.kind === 'checks') return runChecks(context).then(() => [])
+  if (job.kind === 'unit') return runUnit(job.files, context, timeoutSeconds * 1000)
+  return runNative(job.files, { ...context, timeoutSeconds, kernel: options.kernel })
+}
+
+async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options, prefixOf }: Run): Promise<void> {
   if (isInterrupted()) return
   const startMs = performance.now()
   const logDirectory = newJobDirectory(runDirectory, job.name)
-  const isStrict = process.env['CI'] === 'true' || options.scope === 'release'
+  const isLongRun = options.scope === 'release' || options.scope === 'soak'
+  const isStrict = process.env['CI'] === 'true' || isLongRun
+  const meter = isLongRun ? openCpuMeter() : null
   const results: Result[] = []
   const times = await start(job, {
     env: { ...envOf(job), TEST_LOGS: logDirectory },
+    prefix: [...meter?.prefix ?? [], ...prefixOf(job)],
     logFile: join(logDirectory, 'output.log'),
     onResult: found => {
       const result = isStrict ? judgeSkip(found) : found
@@ -60,7 +73,7 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
     results.push({ name: job.name, outcome: 'failed', text: 'interrupted' })
   }
   console.log(`  ${job.name}: ${totals(results)} (${durationText((performance.now() - startMs) / 1000)})`)
-  onJob({ job, results, times, logDirectory })
+  onJob({ job, results, times, cpuSeconds: meter?.readSeconds() ?? null, logDirectory })
 }
 
 /**
@@ -68,7 +81,9 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
  * and tests with a quick size. Among the other jobs, the amount of test code is a good enough estimate.
  */
 function longestFirst(jobs: readonly Job[]): Job[] {
-  const sized = new Set(jobs.filter(job => job.files.some(file => readFileSync(join(ROOT, file)).includes('sized('))))
+  const sized = new Set(
+    jobs.filter(job => job.files.some(file => readFileSync(join(ROOT, file)).includes('sizes.test-kit.ts'))),
+  )
   const rankOf = (job: Job): number =>
     hasGuest(job) ? 3 : job.set === 'release' ? 2 : Number(job.kind === 'unit' || (job.set === 'ci' && sized.has(job)))
   const bytesOf = ({ files }: Job): number => files.reduce((sum, file) => sum + statSync(join(ROOT, file)).size, 0)

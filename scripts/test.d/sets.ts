@@ -11,11 +11,13 @@ const RELEASE_DIRECTORIES = ['differential', 'documents', 'guests', 'integration
 
 export const isNative = (file: string): boolean => file.startsWith('native-tests/')
 export const isIn = (directory: string, file: string): boolean => file.startsWith(`native-tests/${directory}/`)
+export const releaseDirectoryOf = (file: string): string | undefined =>
+  RELEASE_DIRECTORIES.find(directory => isIn(directory, file))
 export const withoutSuffix = (file: string): string => file.replace(SUFFIX, '')
 
 export function setOf(file: string): TestSet {
   const suffix = SUFFIX.exec(file)?.[1]
   if (suffix !== undefined) return SET_OF_SUFFIX[suffix]!
   if (!isNative(file)) return 'gate'
-  return RELEASE_DIRECTORIES.some(directory => isIn(directory, file)) ? 'release' : 'ci'
+  return releaseDirectoryOf(file) === undefined ? 'ci' : 'release'
 }

@@ -2,6 +2,7 @@
 import { type Job, shortName } from './jobs.ts'
 import { shownPath } from './logs.ts'
 import type { JobReport } from './runner.ts'
+import { releaseDirectoryOf } from './sets.ts'
 
 const FAILURES_SHOWN = 20
 const REASON_LINES = 8
@@ -21,6 +22,25 @@ export function planText(jobs: readonly Job[]): string {
 export function jobLine({ files, kind, name, set }: Job): string {
   const names = files.map(shortName).join(' ')
   return `  ${set.padEnd(7)}  ${name}${kind === 'native' && names !== name ? `: ${names}` : ''}`
+}
+
+function groupOf(job: Job): string {
+  if (job.set === 'gate') return 'gate'
+  if (job.kind === 'unit') return `unit, ${job.set === 'ci' ? 'CI' : 'long'}`
+  if (job.set === 'ci') return 'native, CI'
+  return releaseDirectoryOf(job.files[0]!) ?? 'native, long'
+}
+
+/** The CPU minutes of each group of jobs, the largest first. Nothing if a job was not measured. */
+export function cpuLines(reports: readonly JobReport[]): string[] {
+  if (reports.length === 0 || reports.some(({ cpuSeconds }) => cpuSeconds === null)) return []
+  const minutesOf = (some: readonly JobReport[]): number => some.reduce((sum, one) => sum + one.cpuSeconds! / 60, 0)
+  const groups = [...Map.groupBy(reports, ({ job }) => groupOf(job))].sort(([, a], [, b]) =>
+    minutesOf(b) - minutesOf(a)
+  )
+  const lineOf = ([name, some]: readonly [string, readonly JobReport[]]): string =>
+    `${minutesOf(some).toFixed(1).padStart(8)}  ${name} (${countText(some.length, 'job')})`
+  return ['CPU minutes:', ...groups.map(lineOf), lineOf(['total', reports])]
 }
 
 /** Each failure in a few lines; its full text was printed when it happened. */

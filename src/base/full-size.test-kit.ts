@@ -1,2 +1,2 @@
 // Makes sized() return the full size in the modules that are imported after this one.
-process.env['TAPMESH_SIZE'] = 'full'
+if (process.env['TAPMESH_SIZE'] !== 'soak') process.env['TAPMESH_SIZE'] = 'full'
