@@ -1,4 +1,5 @@
-// Random conversations for ten minutes, which is longer than a UDP flow or an unused address is remembered.
+// Random conversations for longer than a UDP flow (five minutes) or an unused address is remembered.
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { testRandomConversations } from './scenario.ts'
 
-testRandomConversations(600)
+testRandomConversations(soakSized(360, 600))

@@ -1,5 +1,5 @@
 // Connections through VIPs and published ports survive planned restarts and crashes of every daemon on their path.
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { sized, soakSized } from '../../src/base/sizes.test-kit.ts'
 import { untilWhole } from '../harness/cluster.ts'
 import { untilBalanced } from '../harness/deploy.ts'
 import { type DaemonAction, useLab } from '../harness/lab.ts'
@@ -8,7 +8,7 @@ import { untilSame } from '../harness/until-same.ts'
 import { deployStable } from '../networking/converged.ts'
 import { addressOf, untilPublished } from '../networking/ingress-lab.ts'
 
-const RESTARTS = Number(process.env['RESTARTS'] ?? sized(3, 20))
+const RESTARTS = Number(process.env['RESTARTS'] ?? sized(3, soakSized(6, 20)))
 const KILLS = Number(process.env['KILLS'] ?? RESTARTS)
 const PORT = 7000
 /** Each has a network of the same name. */

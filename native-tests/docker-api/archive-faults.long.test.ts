@@ -1,6 +1,7 @@
 // Every command that writes or reads an archive fails, and reports why, when the disk fills or the input is cut at any
-// of 20 offsets. It leaves nothing that could pass for its result.
+// offset. It leaves nothing that could pass for its result.
 import type { Test } from 'tap'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { until } from '../harness/wait.ts'
@@ -12,6 +13,8 @@ const NODE = 'node1'
 const STATE = '/var/lib/tapmesh'
 const OUT = '/run/archives/out'
 const OFFSETS = 20
+/** Those that are tried. Even and odd ones alternate, as cutInput() expects. */
+const STEPS = soakSized([0, 3, 8, 11, 14, 19], Array.from({ length: OFFSETS }, (_, n) => n))
 const PAGE_BYTES = 4096
 const FILE_BYTES = 40_960
 const FULL = /disk full|disk may be full|no space left on device/i
@@ -24,8 +27,7 @@ const PRELUDE = `export DOCKER_HOST=unix:///run/tapmesh/docker.sock DOCKER_CONFI
 const sh = async (script: string) => (await lab.sh(NODE, `${PRELUDE}\n${script}`)).trim()
 const sizeOf = async (file: string) => Number(await sh(`stat -c %s ${file}`))
 /** From the first byte to the last. */
-const offsetsIn = (sizeBytes: number): number[] =>
-  Array.from({ length: OFFSETS }, (_, n) => Math.floor((sizeBytes - 1) * n / (OFFSETS - 1)))
+const offsetsIn = (sizeBytes: number): number[] => STEPS.map(n => Math.floor((sizeBytes - 1) * n / (OFFSETS - 1)))
 
 type Fault = Readonly<{
   /** The scripts have the offset in $at. */
@@ -48,7 +50,7 @@ async function fails(t: Test, command: string, { after = '', before = '', messag
       wrong.push(`at ${at}: exit code ${code}: ${errors}`)
     }
     if (found !== expected) wrong.push(`at ${at}: left ${found}`)
-    if (at === offsets[OFFSETS / 2]) t.comment(errors)
+    if (at === offsets[STEPS.length / 2]) t.comment(errors)
   }
   t.same(wrong, [], command)
 }

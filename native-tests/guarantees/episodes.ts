@@ -55,6 +55,10 @@ export class Episodes {
     }
   }
 
+  get hasHadEveryFault(): boolean {
+    return Object.keys(this.#faults).every(name => this.events.some(({ fault }) => fault === name))
+  }
+
   async run(): Promise<void> {
     for (let left = 1 + pick(this.#random, FAULTS_MAX); left > 0; left -= 1) {
       if (this.#deck.length === 0) this.#deck = this.#shuffled(Object.keys(this.#faults))

@@ -1,8 +1,9 @@
 // Five real daemons under random faults, judged by the checkers of the simulations. FAULT_SEED chooses the faults, and
-// FAULT_SECONDS their duration. The whole record is kept as history.json in TEST_LOGS.
+// FAULT_SECONDS their minimum duration. The whole record is kept as history.json in TEST_LOGS.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { makeRandom } from '../../src/base/prng.ts'
 import { violationsOf } from '../../src/cluster/agreement/linearizability.test-kit.ts'
 import { joinThrough, untilEqual } from '../harness/cluster.ts'
@@ -16,7 +17,7 @@ import { FaultyHosts } from './faulty-hosts.ts'
 import { SLOTS, TaskRecorder } from './task-recorder.ts'
 
 const SEED = Number(process.env['FAULT_SEED'] ?? 1)
-const SECONDS = Number(process.env['FAULT_SECONDS'] ?? 600)
+const SECONDS = Number(process.env['FAULT_SECONDS'] ?? soakSized(120, 600))
 /** A history in which nearly everything fails proves nothing. */
 const CHANGES_PER_SECOND_MIN = 0.3
 const HOUR_MS = 3_600_000
@@ -77,7 +78,7 @@ lab.test(`clients make changes during ${SECONDS} s of faults with seed ${SEED}`,
   const endMs = performance.now() + SECONDS * 1000
   clients.start()
   try {
-    while (performance.now() < endMs) await episodes.run()
+    while (performance.now() < endMs || !episodes.hasHadEveryFault) await episodes.run()
   } finally {
     await hosts.repair().finally(() => clients.stop())
   }

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { chownSync, globSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import type { TokenView } from '../../src/api/client.ts'
 import type { ClusterInit, ClusterJoin } from '../../src/api/schema/schema.ts'
 import type { ServiceCreate } from '../../src/api/schema/service.ts'
@@ -12,7 +13,7 @@ import { lacking } from '../harness/needs.ts'
 import { DISK, NODES, PowerCutLab } from './power-cut-lab.ts'
 
 /** An emulated boot takes about four minutes. */
-const CUTS = Number(process.env['POWER_CUTS'] ?? 3)
+const CUTS = Number(process.env['POWER_CUTS'] ?? soakSized(1, 3))
 /** In each boot, before the cut: by each manager, and by PostgreSQL. */
 const CHANGES_MIN = 3
 const ROWS_MIN = 20

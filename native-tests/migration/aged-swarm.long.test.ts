@@ -2,6 +2,7 @@
 // nothing stops. Every slot keeps its node, version and data, nothing that has completed runs again, and no volume has
 // two writers. MIGRATION_SEED selects one seed, or with MIGRATION_SEEDS the first of several.
 import t, { type Test } from 'tap'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { SWARM_NEEDS } from '../harness/swarm.ts'
 import { AgedSwarm } from './aged-swarm.ts'
@@ -11,7 +12,9 @@ import { drawHistory, type History, NODES } from './history.ts'
 import { settledTapmesh, type Slot, type SwarmState } from './systems.ts'
 
 const FIRST_SEED = Number(process.env['MIGRATION_SEED'] ?? 1)
-const SEEDS = Number(process.env['MIGRATION_SEEDS'] ?? (process.env['MIGRATION_SEED'] === undefined ? 20 : 1))
+const SEEDS = Number(
+  process.env['MIGRATION_SEEDS'] ?? (process.env['MIGRATION_SEED'] === undefined ? soakSized(2, 20) : 1),
+)
 /** One fix may uncover another problem. */
 const REFUSALS_MAX = 3
 

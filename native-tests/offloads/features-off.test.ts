@@ -1,7 +1,7 @@
 // Each feature of the packet path switched off: all works without it, as on a kernel that lacks it,
 // and status says so. The other node keeps all of them.
 import type { Test } from 'tap'
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { sized, soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -18,7 +18,7 @@ const A = 'node1/a'
 const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = sized(4_000_000, 20_000_000)
+const OCTETS = soakSized(4_000_000, 20_000_000)
 const HASH = streamHash(OCTETS)
 
 async function featuresOf(node: string): Promise<Record<string, boolean>> {

@@ -1,6 +1,6 @@
 // An underlay with an MTU of 9000: tasks have 8950, and segments and trains are of that size.
 // job: segmentation
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -18,7 +18,7 @@ const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const A_IPV6 = 'fe80::42:aff:fe00:10b'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = sized(10_000_000, 100_000_000)
+const OCTETS = soakSized(10_000_000, 100_000_000)
 const HASH = streamHash(OCTETS)
 
 lab.test('tasks have the MTU of the underlay less 50', async t => {

@@ -2,7 +2,7 @@
 // daemons have nothing to complain of. Kernels without netem can do this too, for the wire is a
 // program (lossy-relay.ts), which each node takes for the other one.
 // job: segmentation
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { countsOf, startRelay } from './lossy-relay.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
@@ -16,7 +16,7 @@ const NODES = ['192.168.56.11', '192.168.56.12'] as const
 const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = sized(2_000_000, 10_000_000)
+const OCTETS = soakSized(2_000_000, 10_000_000)
 const HASH = streamHash(OCTETS)
 /** Frames are dropped for these reasons whenever a daemon waits too long for the CPU. */
 const FULL_QUEUES = ['underlay_receive_full', 'tap_queue_full', 'congestion']

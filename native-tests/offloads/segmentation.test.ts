@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { soakSized } from '../../src/base/sizes.test-kit.ts'
 import { EXPERIMENT, frame, hex, sendFrames } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
@@ -31,9 +31,9 @@ const PEER = '10.0.1.101'
 const PEER_MAC = '02:42:0a:00:01:65'
 const URL = `http://${A_ADDRESS}:8000`
 /** FILE_MEGABYTES makes the transfers longer, for example 1000 (raise TAP_TIMEOUT with it). */
-const MEGABYTES = Number(process.env['FILE_MEGABYTES'] ?? sized(10, 200))
+const MEGABYTES = Number(process.env['FILE_MEGABYTES'] ?? soakSized(10, 200))
 const FILE_OCTETS = MEGABYTES * 1_000_000
-const SMALL_OCTETS = sized(5_000_000, 20_000_000)
+const SMALL_OCTETS = soakSized(5_000_000, 20_000_000)
 const FILE_HASH = streamHash(FILE_OCTETS)
 const SMALL_HASH = streamHash(SMALL_OCTETS)
 /** The socket buffers of eight streams must hold less than half of a transfer. */
@@ -116,7 +116,7 @@ for (const setting of ['on', 'off'] as const) {
   lab.test(`UDP in super-frames, of datagrams and of fragments: ${where}`, async t => {
     await setOffloads(lab, setting, lab.nodes)
     for (const length of [1400, 8000, 200]) {
-      const count = Math.ceil(sized(400_000, 2_000_000) / length)
+      const count = Math.ceil(soakSized(400_000, 2_000_000) / length)
       t.equal(await echoUdp(lab, { from: B, to: A, address: A_ADDRESS, length, count }), count, `${length} bytes each`)
     }
   })

@@ -1,7 +1,7 @@
 // Several packet workers: all that passes with one passes, no flow is ever out of order, what one
 // worker learned all know, and a task survives every change of their number.
 import type { Test } from 'tap'
-import { sized } from '../../src/base/sizes.test-kit.ts'
+import { sized, soakSized } from '../../src/base/sizes.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { iperf, iperfServer, pingEach, untilReached } from '../harness/traffic.ts'
@@ -17,7 +17,7 @@ const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 const B_ADDRESS = '10.0.1.12'
 const URL = `http://${A_ADDRESS}:8000`
-const OCTETS = sized(10_000_000, 100_000_000)
+const OCTETS = soakSized(10_000_000, 100_000_000)
 const HASH = streamHash(OCTETS)
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const FLOWS = 64
@@ -109,7 +109,7 @@ for (const streams of ['1', '8']) {
   lab.test(`TCP of ${streams} streams both ways stays in order`, async t => {
     const server = await iperfServer(lab, A)
     for (const direction of [[], ['-R']]) {
-      const { end } = await iperf(lab, B, A_ADDRESS, '-n', sized('80M', '400M'), '-P', streams, ...direction)
+      const { end } = await iperf(lab, B, A_ADDRESS, '-n', soakSized('80M', '400M'), '-P', streams, ...direction)
       t.ok(end.sum_received.bytes > 1_000_000)
     }
     await server.stop()

@@ -2,11 +2,12 @@
 // member returns, and removed nodes stay out. history.test-kit.ts lists the variables that choose other histories.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
+import { soakSized } from '../../base/sizes.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { ABSENCE_HISTORIES } from './kinds.test-kit.ts'
 import { checkVerdicts } from './outage-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 16)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? soakSized(2, 16))
 const HISTORIES = `${import.meta.dirname}/absences`
 
 if (REPLAY !== undefined) {

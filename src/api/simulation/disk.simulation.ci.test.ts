@@ -2,12 +2,12 @@
 // and a slow disk expels no node. history.test-kit.ts lists the variables that choose other histories.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
-import { sized } from '../../base/sizes.test-kit.ts'
+import { soakSized } from '../../base/sizes.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { DISK_HISTORIES } from './kinds.test-kit.ts'
 import { checkVerdicts } from './outage-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(1, 4))
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? soakSized(1, 4))
 const HISTORIES = `${import.meta.dirname}/disks`
 
 if (REPLAY !== undefined) {

@@ -4,7 +4,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
-import { sized } from '../../base/sizes.test-kit.ts'
+import { soakSized } from '../../base/sizes.test-kit.ts'
 import { DRAIN_LEAST_MS } from '../../cluster/services/tasks/drains.ts'
 import { lanHosts, silentPorts } from '../../daemon/fake-kernel/kernel.test-kit.ts'
 import { startListeners } from '../../daemon/fake-kernel/processes.test-kit.ts'
@@ -14,7 +14,7 @@ import { answering, forgetAddresses, overlaps, removalsMs, takeovers } from './l
 import { StateCluster } from './state-cluster.test-kit.ts'
 import { StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(1, 3))
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? soakSized(1, 3))
 const ADDRESSES = ['192.0.3.1', '192.0.3.2', '192.0.3.3']
 /** A planned restart that does not end, and some seconds. */
 const PATIENCE_MS = 90_000

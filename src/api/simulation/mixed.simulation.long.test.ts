@@ -1,6 +1,7 @@
 // The histories of the cluster state and of absences, in clusters where every other host runs release 0.4.0.
 // history.test-kit.ts lists the variables that choose other histories.
 import test from 'ava'
+import { soakSized } from '../../base/sizes.test-kit.ts'
 import { ABSENCE, AbsenceOperator } from './absence-operator.test-kit.ts'
 import { Cluster } from './cluster.test-kit.ts'
 import { checkHistory, FIRST_SEED, runHistory } from './history.test-kit.ts'
@@ -8,7 +9,7 @@ import { releasedPrograms } from './host.test-kit.ts'
 import { loadRelease } from './release.test-kit.ts'
 import { STATE, StateOperator } from './state-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? 4)
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? soakSized(2, 4))
 const release = await loadRelease('c429ee40')
 
 function install(seed) {

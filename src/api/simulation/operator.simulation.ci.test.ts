@@ -2,7 +2,7 @@
 // command announced it. history.test-kit.ts lists the variables that choose other histories.
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import test from 'ava'
-import { sized } from '../../base/sizes.test-kit.ts'
+import { sized, soakSized } from '../../base/sizes.test-kit.ts'
 import { journalPath } from './application.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, runHistory, stepsIn } from './history.test-kit.ts'
 import { VOLUME_HISTORIES } from './kinds.test-kit.ts'
@@ -10,7 +10,7 @@ import { checkVerdicts } from './outage-operator.test-kit.ts'
 import { SHORTFALL_KINDS } from './shortfalls.test-kit.ts'
 
 const HISTORIES = new URL('volume-histories/', import.meta.url)
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(3, 12))
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(1, soakSized(3, 12)))
 
 if (REPLAY !== undefined) {
   test.serial(`the history in ${REPLAY}`, t =>

@@ -3,12 +3,12 @@
 // that choose other histories.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'ava'
-import { sized } from '../../base/sizes.test-kit.ts'
+import { sized, soakSized } from '../../base/sizes.test-kit.ts'
 import { checkHistory, FIRST_SEED, REPLAY, stepsIn } from './history.test-kit.ts'
 import { STATE_HISTORIES } from './kinds.test-kit.ts'
 import { checkVerdicts } from './outage-operator.test-kit.ts'
 
-const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(2, 4))
+const SEEDS = Number(process.env['SIMULATION_SEEDS'] ?? sized(1, soakSized(2, 4)))
 const HISTORIES = `${import.meta.dirname}/histories`
 
 if (REPLAY !== undefined) {

@@ -1,10 +1,11 @@
 // The large clusters, long partitions and remaining seeds of swim.simulation.test.ts.
 import '../../base/full-size.test-kit.ts'
+import { soakSized } from '../../base/sizes.test-kit.ts'
 import { SimulatedCluster } from './mesh.test-kit.ts'
 import { QUIET, simulate, testCut, testHistory, testKill, testLoss } from './swim-scenarios.test-kit.ts'
 
 /** TAPMESH_SEEDS=1000-2000 runs another range. */
-const [FIRST_SEED = 7, LAST_SEED = 40] = process.env['TAPMESH_SEEDS']?.split('-').map(Number) ?? []
+const [FIRST_SEED = 7, LAST_SEED = soakSized(16, 40)] = process.env['TAPMESH_SEEDS']?.split('-').map(Number) ?? []
 
 testLoss(50, 60_000)
 testLoss(100, 30_000)

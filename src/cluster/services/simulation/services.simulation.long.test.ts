@@ -2,14 +2,15 @@
 // and `scripts/simulate --services` runs any number of random seeds. Seeds that are multiples of 1000 have 20, 40
 // or 100 nodes.
 import test from 'ava'
+import { soakSized } from '../../../base/sizes.test-kit.ts'
 import { checkSeeds } from '../../simulation/seeds.test-kit.ts'
 import { SERVICE_HISTORIES } from './service-history.test-kit.ts'
 
 /** Any 21 consecutive seeds have every combination of cluster size and packet loss. */
-const KNOWN = 42
+const KNOWN = soakSized(21, 42)
 /** One of 100 nodes. */
 const KNOWN_LARGE = 5000
-const FRESH = 21
+const FRESH = soakSized(3, 21)
 /** It follows a multiple of 1000, so the range has no large cluster. */
 const FRESH_FIRST = Number(process.env['SIMULATION_SEED'] ?? 1_965_025_001)
 
