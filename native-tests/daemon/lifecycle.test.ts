@@ -1,6 +1,5 @@
 // The daemon as a process: what it leaves in /run, its signals, its configuration, and how it
 // chooses subnets.
-// job: daemon
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'

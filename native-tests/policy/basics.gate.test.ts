@@ -1,4 +1,4 @@
-// A policy between tasks on different nodes, directly and through a VIP. matrix.test.ts covers the variations.
+// A policy between tasks on different nodes, directly and through a VIP. matrix.long.test.ts covers the variations.
 // job: basics 1
 import { untilEqual } from '../harness/cluster.ts'
 import { deployNetwork, untilBalanced } from '../harness/deploy.ts'

@@ -1,5 +1,4 @@
 // Services while one of three nodes is dead, and after it has returned.
-// job: service-failover
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilConverged, untilRunning } from '../harness/services.ts'

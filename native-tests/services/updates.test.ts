@@ -1,5 +1,4 @@
 // Updates and removals that must not give up a working task early, and names for tasks that are starting or stopping.
-// job: service-images
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { untilBalanced } from '../harness/deploy.ts'
 import { pushImage } from '../harness/images.ts'

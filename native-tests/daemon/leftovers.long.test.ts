@@ -1,6 +1,5 @@
 // What a daemon repairs: devices and namespace names that somebody removed, and tasks that were only half made when
 // it was killed.
-// job: daemon
 import { makeRandom, pick } from '../../src/base/prng.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'

@@ -1,6 +1,5 @@
 // Typical published stack files, and the first steps of tutorials as printed. Both use small images that the test
 // builds under the usual names.
-// job: service-images
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { untilEqual } from '../harness/cluster.ts'

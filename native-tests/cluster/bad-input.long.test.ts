@@ -1,5 +1,4 @@
 // What goes wrong with a cluster, and what is said of it: one line, and nothing half-made.
-// job: cluster-commands 4
 import { certify } from '../../src/cluster/identity/ca.ts'
 import {
   formatPem, readAuthority, readNodeCertificate, tryPem, tryPrivateKey,

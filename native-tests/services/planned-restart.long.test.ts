@@ -1,5 +1,4 @@
 // Services while the daemon of one of three nodes restarts on purpose.
-// job: service-failover
 import { setTimeout as pause } from 'node:timers/promises'
 import { DEATH_DEADLINE_MS, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
