@@ -6,7 +6,7 @@ import { release } from './release.ts'
 
 const USAGE = `usage: scripts/release VERSION
 
-Runs the jobs of the release set that have not passed on this tree, commits VERSION with its changelog, builds the
+Runs the jobs of the release set that have not passed on these files, commits VERSION with its changelog, builds the
 packages in dist/packages/VERSION, tags the commit, and starts the next development version. It pushes nothing.
 After a failure, run it again with the same VERSION. See docs/releasing.md.`
 const VERSION = /^(?:0|[1-9]\d{0,8})(?:\.(?:0|[1-9]\d{0,8})){2}$/

@@ -29,7 +29,9 @@ const HIDE = `for directory in ${DIRECTORIES.join(' ')}; do mount -t tmpfs -o mo
 
 const isInDirectories = (path: string): boolean => DIRECTORIES.some(directory => path.startsWith(`${directory}/`))
 
-export const isManual = (path: string): boolean => path.endsWith('.md') || isInDirectories(path)
+/** Every package is built from all files below src/. */
+export const isManual = (path: string): boolean =>
+  (path.endsWith('.md') && !path.startsWith('src/')) || isInDirectories(path)
 
 /** The test code that the files load, here or in a guest, without its comments. */
 function testCodeOf(files: readonly string[], read: Read): string[] {
