@@ -1,5 +1,6 @@
 // The child process of retention.long.test.ts: repeats one operation, and prints what the process has retained as JSON.
 // Usage: node --expose-gc measure.test-kit.ts OPERATION REPETITIONS [DIRECTORY FOR HEAP SNAPSHOTS]
+// With LEAKED_OBJECTS, each repetition also leaks that many objects, to test the bounds.
 import { readdirSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -25,12 +26,17 @@ simulateTime()
 const [name, repetitions, snapshots] = process.argv.slice(2)
 const { atOnce = 1, setUp = [], steps } = OPERATIONS[name!]!
 const lab = new Lab()
+const leaked: object[] = []
 let serial = 0
+
+function leak(): void {
+  for (let n = 0; n < Number(process.env['LEAKED_OBJECTS'] ?? 0); n++) leaked.push({})
+}
 
 async function repeat(count: number): Promise<void> {
   const last = serial + count
   await Promise.all(Array.from({ length: atOnce }, async () => {
-    while (serial < last) await lab.take(steps, serial += 1)
+    while (serial < last) await lab.take([...steps, leak], serial += 1)
   }))
 }
 
@@ -40,11 +46,13 @@ async function usage() {
   gc!()
   await delay(100) // for finalizers
   const promises = queryObjects(Promise)
+  const objects = queryObjects(Object) // also arrays, closures, buffers and class instances
   if (snapshots !== undefined) writeHeapSnapshot(`${snapshots}/${serial}.heapsnapshot`)
   return {
     bufferBytes: process.memoryUsage().arrayBuffers,
     heapBytes: getHeapSpaceStatistics().filter(space => !/code|trusted/.test(space.space_name))
       .reduce((sum, space) => sum + space.space_used_size, 0),
+    objects,
     promises,
     descriptors: readdirSync('/proc/self/fd').length,
     ...countRows(),

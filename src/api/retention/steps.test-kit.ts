@@ -11,6 +11,11 @@ export type Operation = Readonly<{
   atOnce?: number
   /** Rows that one repetition leaves on all nodes until they expire: those of removed services and departed nodes. */
   rows?: number
+  /**
+   * Objects that one repetition leaves in bounded histories, such as the event log, and in rows beyond those that every
+   * row has. Before you raise it, check in a heap snapshot that something removes the new objects.
+   */
+  objects?: number
 }>
 
 export const post = (path: string, body: object = {}, rest: Partial<Request> = {}): Request => ({ line: `POST ${path}`,
