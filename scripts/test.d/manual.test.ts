@@ -5,12 +5,12 @@ import { needsManual } from './manual.ts'
 const HELPERS = {
   'native-tests/x/page.ts': "read('README.md')",
   'native-tests/x/reader.test.ts': "import './page.ts'",
-  'src/errors.ts': "const HINT = 'see docs/limits.md'",
+  'src/errors.ts': "const HINT = 'see docs/reference/limits.md'",
 }
 
 for (const [text, expected, file = 'native-tests/x/a.test.ts'] of [
   ['', false],
-  ['// docs/limits.md explains it.', false],
+  ['// docs/reference/limits.md explains it.', false],
   ["import { HINT } from '../../src/errors.ts'", false],
   ["run('scripts/package tree')", false],
   ["read(join(ROOT, 'docs', 'openapi.json'))", true],

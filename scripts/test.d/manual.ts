@@ -22,8 +22,9 @@ const TEST_IN_GUEST = /\b(?:runInGuest\('[^']*'|runWithoutModules\([^)]*?),\s*'(
  * because it finds an empty page. The overlay of a guest takes this device for a deleted file.
  */
 const HIDE = `for directory in ${DIRECTORIES.join(' ')}; do mount -t tmpfs -o mode=755 manual "$directory"; done
-  mknod docs/hidden c 0 0
-  while [ "$1" != -- ]; do mount --bind docs/hidden "$1"; shift; done
+  device=$directory/hidden
+  mknod "$device" c 0 0
+  while [ "$1" != -- ]; do mount --bind "$device" "$1"; shift; done
   shift
   exec "$@"`
 
