@@ -24,7 +24,7 @@ const COMMAND = {
     rounds: { short: 'n', value: 'N', help: 'number of rounds (default 3)' },
     tree: { value: 'TREE', help: 'measure this working tree or packaged tree as "tapmesh"' },
     json: { help: 'print JSON instead of a table' },
-    write: { help: `update bench/SWARM.md, bench/results/${SWARM_LATEST} and the README` },
+    write: { help: `update bench/SWARM.md and bench/results/${SWARM_LATEST}` },
   },
 } as const
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { swarmLineOf, swarmTextOf } from './report.ts'
+import { swarmTextOf } from './report.ts'
 
 const report = {
   when: '2027-01-03T10:00:00Z',
@@ -12,10 +12,6 @@ const report = {
     swarm: { startSeconds: [4, 3.96, 3.5], updateSeconds: [10, 16, 20], failoverSeconds: [20, 21, 19] },
   },
 }
-
-test("the README's row has medians, and the ratio of the figures that it shows", t => {
-  t.deepEqual(swarmLineOf(report).slice(1), ['12.0 s', '16.0 s', '0.75×'])
-})
 
 test('a ratio has a label only if the ranges do not overlap', t => {
   const text = swarmTextOf(report).replaceAll(/ +/g, ' ')

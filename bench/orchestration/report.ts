@@ -1,4 +1,4 @@
-// The report of bench/swarm: its table, and its row in the README.
+// The report of bench/swarm and its table.
 import { conditionLines, type Conditions, ratioCell, tableOf } from '../common/markdown.ts'
 import { median } from '../common/statistics.ts'
 
@@ -63,12 +63,4 @@ export function swarmTextOf(report: SwarmReport): string {
   )
   return [`Measured on ${report.when.slice(0, 10)} ${values}.`, '', ...conditionLines(report), '',
     ...tableOf([['Metric', 'Unit', 'tapmesh', 'Swarm', 'tapmesh ÷ Swarm'], ...lines]), ''].join('\n')
-}
-
-export function swarmLineOf(report: SwarmReport): string[] {
-  return [
-    `[Rolling update of ${REPLICAS} replicas](bench/SWARM.md), against Docker ${report.versions['Docker Engine']}`,
-    ...SUBJECTS.map(subject => `${shown(report, subject, 'updateSeconds')} s`),
-    lineOf(report, 'updateSeconds').at(-1)!,
-  ]
 }

@@ -21,12 +21,11 @@ export function withHeadline(readme: string, headline: string): string {
 
 /**
  * @param partial a later run. It supplies each line for which it has all figures, so no ratio mixes two runs.
- * @param last the cells of a line from another benchmark, which names its own conditions
  * @throws BenchError if a figure is missing or has too few turns
  */
-export function headlineOf(apps: AppsReport, partial?: AppsReport, last?: string[]): string {
+export function headlineOf(apps: AppsReport, partial?: AppsReport): string {
   const newest = (lineOf: LineOf): string[] => (partial && markedLine(partial, lineOf)) ?? lineOf(apps)
-  const lines = [...[linkLine, requestLine, pingLine].map(newest), ...last === undefined ? [] : [last]]
+  const lines = [linkLine, requestLine, pingLine].map(newest)
   return [
     '| | tapmesh | Swarm | Ratio |',
     '|---|--:|--:|---|',

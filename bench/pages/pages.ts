@@ -6,7 +6,7 @@ import type { AppsReport } from '../applications/results.ts'
 import { direct, haproxy, nftables } from '../balancer/balancers.ts'
 import { type BalanceReport, balanceTextOf } from '../balancer/report.ts'
 import { tapmeshBalancer } from '../balancer/tapmesh.ts'
-import { swarmLineOf, type SwarmReport, swarmTextOf } from '../orchestration/report.ts'
+import { type SwarmReport, swarmTextOf } from '../orchestration/report.ts'
 import { chartOf } from '../tunnel/chart.ts'
 import type { Report } from '../tunnel/report.ts'
 import { textOf } from '../tunnel/text.ts'
@@ -37,8 +37,7 @@ export function pages(): Record<string, string> {
 
 /** The README with the stored figures in its table. */
 export function readme(): string {
-  const swarm = swarmRun()
-  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), partialRun(), swarm && swarmLineOf(swarm))
+  const headline = headlineOf(stored<AppsReport>('apps-latest.json'), partialRun())
   return withHeadline(readFileSync(README, 'utf8'), headline)
 }
 

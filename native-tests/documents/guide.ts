@@ -1,9 +1,10 @@
 // What the tests of the guides share.
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { untilEqual } from '../harness/cluster.ts'
 import type { Placeholders } from '../harness/examples.ts'
 import { type Lab, ROOT } from '../harness/lab.ts'
-import type { Page } from '../harness/pages.ts'
+import { type Page, sequelOf } from '../harness/pages.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { stateOfLab } from './lab-state.ts'
 
@@ -27,11 +28,12 @@ const RETRIED = new RegExp(
     + String.raw`|volume ls|stack services|policy (?:ls|connections|suggest))) ?`,
 )
 
-/** A page of docs/how-to. It must leave the lab as it found it, so that readers can follow the guides in any order. */
+/** A page of docs/how-to, and its sequel if it has one. Together they must leave the lab as they found it. */
 export function guide(name: string, { check, setUp, varying = [], ...options }: Partial<Page> = {}): Page {
   let before: string[] = []
   return {
     path: `docs/how-to/${name}.md`,
+    sequel: existsSync(join(ROOT, sequelOf(name))) ? sequelOf(name) : undefined,
     retried: RETRIED,
     varying: [...varying, ...VARYING],
     ...options,

@@ -2,7 +2,7 @@
 import { DEATH_DEADLINE_MS, stateOf, untilEqual } from '../harness/cluster.ts'
 import { EXAMPLE_DIRECTORY } from '../harness/examples.ts'
 import type { Lab } from '../harness/lab.ts'
-import { type Page, type StandIn, testPages } from '../harness/pages.ts'
+import { type Page, sequelOf, type StandIn, testPages } from '../harness/pages.ts'
 import { changePublicAddress } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 import { guide } from './guide.ts'
@@ -64,15 +64,15 @@ const timers = { failureDetectionMultiplier: 4 }
 testPages({ nodes: 3, peers: 'cluster', needs }, [guide('production', { ...OPTIONS, setUp: prepareForProduction })])
 
 testPages({ nodes: 3, peers: 'cluster', needs, timers }, [
-  guide('remove-a-node', { ...OPTIONS, setUp: untilVoting }),
   guide('move-a-volume', OPTIONS),
-  guide('maintain', OPTIONS),
+  guide('maintain', { ...OPTIONS, setUp: untilVoting }),
   part('back-up', { until: 'Restore', setUp: untilVoting }),
   part('back-up', { from: 'Restore', until: 'Recover from a lost majority', setUp: loseDisk }),
-  part('back-up', { from: 'Recover from a lost majority', setUp: loseMajority }),
+  part('back-up', { from: 'Recover from a lost majority', sequel: sequelOf('back-up'), setUp: loseMajority }),
 ])
 
 testPages({ nodes: 2, peers: 'none', nat: '1,2', needs, timers }, [
   part('nat', { until: 'Change a public address' }),
-  part('nat', { from: 'Change a public address', setUp: lab => changePublicAddress(lab, '192.168.56.22') }),
+  part('nat', { from: 'Change a public address', sequel: sequelOf('nat'),
+    setUp: lab => changePublicAddress(lab, '192.168.56.22') }),
 ])

@@ -17,6 +17,8 @@ export type Page<H = Lab> = ExampleOptions & Readonly<{
   /** Headings. Only the examples after the first and before the second run; by default, those of the whole page. */
   from?: string
   until?: string
+  /** The path of a file with further examples, which run afterwards in the same shells. */
+  sequel?: string
   /** Prompts of hosts that another test provides. Their examples do not run, but translations must have them. */
   skippedHosts?: RegExp
   /** Pages that must have the same commands and output. */
@@ -53,28 +55,35 @@ export function blockOf(guide: string, from: string, language: string): string {
   return block
 }
 
+/** The file with the examples that only the test of a guide runs, such as its clean-up. */
+export const sequelOf = (name: string): string => `native-tests/documents/sequels/${name}.txt`
+
 /** Runs the examples of a page on hosts that the caller has prepared. */
 export async function runPage<H extends Hosts>(t: Test, hosts: H, page: Page<H>): Promise<void> {
-  const { path, standIns = [], translations = [] } = page
-  const part = partOf(page)
-  const examples = [...examplesOf(textOf(path)).entries()]
-    .filter(([, { host, line }]) => part[line - 1] !== '' && !page.skippedHosts?.test(host))
-  t.ok(examples.length > 0, 'it has examples')
+  const { path, sequel, standIns = [], translations = [] } = page
   for (const other of translations) t.same(sessionIn(other), sessionIn(path), `${other} has the same examples`)
   await page.setUp?.(hosts)
   const runner = new ExampleRunner(hosts, page)
   t.teardown(() => runner.close())
-  const outputs = new Map<number, string[]>()
-  for (const [n, example] of examples) {
-    const [, standIn] = standIns.find(([command]) => command.test(example.command)) ?? []
-    const printed = standIn === undefined
-      ? await runner.run(example)
-      : (await standIn(example, hosts))?.trimEnd().split('\n') ?? []
-    const differing = differences(example.output, printed, page.varying)
-    if (differing.length > 0) outputs.set(n, printed)
-    t.same(differing, [], `${path}:${example.line}: ${example.command.split('\n')[0]}`)
+  const run = async (source: Pick<Page, 'path' | 'from' | 'until' | 'translations'>): Promise<void> => {
+    const part = partOf(source)
+    const examples = [...examplesOf(textOf(source.path)).entries()]
+      .filter(([, { host, line }]) => part[line - 1] !== '' && !page.skippedHosts?.test(host))
+    t.ok(examples.length > 0, 'it has examples')
+    const outputs = new Map<number, string[]>()
+    for (const [n, example] of examples) {
+      const [, standIn] = standIns.find(([command]) => command.test(example.command)) ?? []
+      const printed = standIn === undefined
+        ? await runner.run(example)
+        : (await standIn(example, hosts))?.trimEnd().split('\n') ?? []
+      const differing = differences(example.output, printed, page.varying)
+      if (differing.length > 0) outputs.set(n, printed)
+      t.same(differing, [], `${source.path}:${example.line}: ${example.command.split('\n')[0]}`)
+    }
+    if (IS_WRITING) writeOutputs([source.path, ...source.translations ?? []], outputs)
   }
-  if (IS_WRITING) writeOutputs([path, ...translations], outputs)
+  await run(page)
+  if (sequel !== undefined) await run({ path: sequel })
   await page.check?.(t, hosts)
 }
 

@@ -7,7 +7,7 @@ import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { untilBalanced } from '../harness/deploy.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { runPage, withEnvironment } from '../harness/pages.ts'
+import { runPage, sequelOf, withEnvironment } from '../harness/pages.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'
 import { untilReached as untilPinged } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
@@ -258,6 +258,7 @@ lab.test('the guide connects containers of Docker and podman', async t => {
   const path = `${ROOT}/bin:${dirname(DOCKERD)}/../bin:${process.env['PATH']}`
   await runPage(t, withEnvironment(lab, [`PATH=${path}`, ...PODMAN_VARIABLES]), {
     path: 'docs/how-to/other-engines.md',
+    sequel: sequelOf('other-engines'),
     standIns: [[/^systemctl restart tapmesh$/, async ({ host }) => {
       await untilEqual(lab) // The node needs the network next.
       await startDaemon(host, 'restart')

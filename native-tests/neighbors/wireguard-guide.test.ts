@@ -1,22 +1,19 @@
-// Follows docs/how-to/wireguard.md on two nodes behind masquerading routers and a hub. With DOCS=write, the guide gets
-// the output of its examples.
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { ROOT, useLab } from '../harness/lab.ts'
-import { runPage } from '../harness/pages.ts'
+// Follows docs/how-to/nat.md#use-wireguard on two nodes behind masquerading routers and a hub.
+import { useLab } from '../harness/lab.ts'
+import { partOf, runPage, sequelOf } from '../harness/pages.ts'
 import { iperf, iperfServer, ping } from '../harness/traffic.ts'
 import { addressOf } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 import { wgQuick, WIREGUARD_TOOLS } from './wg-quick.ts'
 
-const PAGE = 'docs/how-to/wireguard.md'
+const SEQUEL = sequelOf('wireguard')
 const HUB = 'node1'
 const CONFIG = '/etc/wireguard/wg0.conf'
 /** The overhead of WireGuard and VXLAN, and of an IPv4 echo request. */
 const [TUNNELS_BYTES, ECHO_BYTES] = [80 + 50, 28]
 const lab = useLab({ nodes: 3, nat: '2,3', daemons: false,
   needs: { tools: [...WIREGUARD_TOOLS, 'iperf3', 'nft', 'ping'] } })
-const text = readFileSync(join(ROOT, PAGE), 'utf8')
+const text = partOf({ path: 'docs/how-to/nat.md', from: 'Use WireGuard' }).join('\n')
 
 const blocksOf = (language: string): string[] =>
   [...text.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\`$`, 'gm'))].map(([, body]) => body!)
@@ -60,7 +57,8 @@ lab.test('the hosts are connected, and each daemon finds wg0 after it has starte
   }
 })
 
-lab.test('the examples print what the guide shows', t => runPage(t, lab, { path: PAGE, until: 'Clean up' }))
+lab.test('the nodes form a cluster, and tasks get the MTU that the guide states', t =>
+  runPage(t, lab, { path: SEQUEL, until: 'Clean up' }))
 
 lab.test('doctor finds no problem', async t => {
   t.same((await lab.client(HUB).doctor()).checks.flatMap(({ findings }) => findings), [])
@@ -95,4 +93,5 @@ lab.test('the MTU of tasks follows that of wg0', async t => {
   }
 })
 
-lab.test('the guide cleans up', t => runPage(t, lab, { path: PAGE, from: 'Clean up', retried: /^tapmesh network rm / }))
+lab.test('the tasks and their network are removed', t =>
+  runPage(t, lab, { path: SEQUEL, from: 'Clean up', retried: /^tapmesh network rm / }))

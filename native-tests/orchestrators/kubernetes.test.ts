@@ -75,7 +75,7 @@ cluster.setUp('the manifest installs the network on both nodes, which makes them
 cluster.test('a tapmesh pod can update neither other nodes nor its labels', t => checkAdmission(t, cluster))
 
 cluster.test('the pods of the guide reach each other', async t => {
-  await cluster.followGuide(t, { from: 'Check the result', until: 'Upgrade' })
+  await cluster.followGuide(t, { from: 'Check the result', until: 'Enforce NetworkPolicy' })
   await untilTasks(0)
 })
 

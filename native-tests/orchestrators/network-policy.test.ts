@@ -2,7 +2,7 @@
 import tap, { type Test } from 'tap'
 import { untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { runPage, withEnvironment } from '../harness/pages.ts'
+import { runPage, sequelOf, withEnvironment } from '../harness/pages.ts'
 import { FLAGS, HOME, KUBECONFIG } from './kubernetes-config.ts'
 import { pod } from './kubernetes-pods.ts'
 import { address6Of, addressOf, Kubernetes, KUBERNETES_NEEDS } from './kubernetes.ts'
@@ -97,7 +97,8 @@ cluster.test('the cluster and its pods start', async t => {
 cluster.test('the guide', t =>
   runPage(t,
     withEnvironment(lab, [`HOME=${HOME}`, `KUBECONFIG=${KUBECONFIG}`, `PATH=${BIN}:/usr/sbin:/usr/bin:/sbin:/bin`]),
-    { path: 'docs/how-to/network-policy.md', varying: [[/\b10\.244\.0\.\d+/g, 'POD']],
+    { path: 'docs/how-to/kubernetes.md', from: 'Enforce NetworkPolicy', until: 'Upgrade',
+      sequel: sequelOf('network-policy'), varying: [[/\b10\.244\.0\.\d+/g, 'POD']],
       retried: /^(?:kubectl -n shop (?:exec|get)|tapmesh (?:trace|flows|policy (?:ls|connections|suggest))) / }))
 
 for (const mode of ['iptables', 'nftables'] as const) {

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { untilEqual } from '../harness/cluster.ts'
 import { untilBalanced, WHOAMI } from '../harness/deploy.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { runPage, withEnvironment } from '../harness/pages.ts'
+import { runPage, sequelOf, withEnvironment } from '../harness/pages.ts'
 import { curl } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
@@ -105,6 +105,7 @@ lab.test('the guide connects Nomad, and its job responds', async t => {
   await runPage(t, withEnvironment(lab, variables), {
     path: GUIDE,
     until: 'Uninstall the plugin',
+    sequel: sequelOf('nomad'),
     standIns: [[/^systemctl restart nomad$/, ({ host }) => startClient(host)]],
     retried: /^nomad (?:service info|job plan) |^sed /,
     varying: [[/\b[0-9a-f]{8}(?:-[0-9a-f-]{27})?\b|(?<=hello_web_)\w+/g, 'ID'], [/\b10\.244\.0\.\d+/g, 'ADDRESS']],

@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { EXAMPLE_DIRECTORY, type Placeholders } from '../harness/examples.ts'
-import { runPage, withEnvironment } from '../harness/pages.ts'
+import { runPage, sequelOf, withEnvironment } from '../harness/pages.ts'
 import type { DebianHost } from './debian-host.ts'
 
 const INSTALL = 'docs/how-to/install.md'
@@ -31,7 +31,7 @@ export async function followGuides(t: Test, debians: readonly DebianHost[], olde
       await debian.out('mv', '/opt/package', `${EXAMPLE_DIRECTORY}/tapmesh_${name}_amd64.deb`)
     }
   }
-  await runPage(t, hosts, { path: INSTALL, until: 'Uninstall', retried, varying })
+  await runPage(t, hosts, { path: INSTALL, until: 'Uninstall', sequel: sequelOf('install'), retried, varying })
   await runPage(t, hosts, { path: 'docs/how-to/upgrade.md', retried, varying })
   await runPage(t, hosts, { path: INSTALL, from: 'Uninstall', varying })
   for (const debian of debians) await debian.out('dpkg', '--purge', 'tapmesh')

@@ -9,7 +9,7 @@ import { DatabaseSync } from 'node:sqlite'
 import type { Host } from './host.test-kit.ts'
 import { silently } from './network.test-kit.ts'
 
-/** As in docs/how-to/upgrade-0.1.0.md. */
+/** As in docs/how-to/upgrade.md#from-010. */
 const ARCHIVED = /^(?:identity|secrets|cluster\.db.*)$/
 const SYNCHRONOUS_FULL = 2
 const SQLITE_IOERR = 10

@@ -1,4 +1,4 @@
-// hot: the messages that test tunnel GSO: docs/reference/wire-formats.md
+// hot: the messages that test tunnel GSO: src/cluster/path-probing/README.md
 //
 // Hellos go through the sockets, in one batch. They look like empty tunnel probes (probes.ts), which older nodes
 // ignore. Only a peer that accepts them is sent the probe itself: a TCP GSO packet through tm-gso. Its fields are in

@@ -1,4 +1,4 @@
-// The queueing state of one packet worker. docs/explanation/queueing.md describes the rules.
+// The queueing state of one packet worker. src/path/README.md describes the rules.
 import { BULK_SENDERS, defaultSenders, RECEIVERS } from '../../kernel/io/port.ts'
 import { PORTS_MAX } from '../fib/image.ts'
 import { BulkFlows } from './bulk-flows.ts'

@@ -1,5 +1,5 @@
 // Egress: a gateway network between each task and its host, which no other node knows of.
-// docs/explanation/load-balancing.md explains why it consists of veth pairs.
+// src/daemon/network/README.md explains why it consists of veth pairs.
 //
 // The host's side exists while a daemon runs, and stays without one as long as a task uses it.
 import { messageOf } from '../../../base/errors.ts'
