@@ -190,9 +190,15 @@ function changedMounts({ name, task: { mounts = [] } }: ServiceSpec,
 
 /** @throws TapmeshError when what stood there once is not possible any more */
 export function restoreService(spec: ServiceSpec, facts: PlanFacts): ServiceSpec {
-  for (const { id } of spec.task.networks) findNamed('network', facts.networks, id)
-  plannedFiles('secret', spec.task.secrets ?? [], facts.contents)
-  plannedFiles('config', spec.task.configs ?? [], facts.contents)
+  try {
+    for (const { id } of spec.task.networks) findNamed('network', facts.networks, id)
+    plannedFiles('secret', spec.task.secrets ?? [], facts.contents)
+    plannedFiles('config', spec.task.configs ?? [], facts.contents)
+  } catch (error) {
+    if (!(error instanceof NotFoundError)) throw error
+    throw new NotFoundError(`${error.message}, but the previous version of service "${spec.name}" needs it; create it `
+      + 'again, or update the service instead', { which: error.facts['which'] })
+  }
   return checked(spec, spec, facts)
 }
 

@@ -225,7 +225,7 @@ export class Volumes {
     const { tasks } = this.get(name)
     if (tasks.length > 0) {
       throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; remove the tasks that use it first, `
-        + 'including stopped ones', { name })
+        + 'including stopped ones, or wait if their service is removing them', { name })
     }
     if (this.#isReserved(name)) {
       throw new ConflictError(`volume "${name}" is in use by a task that is starting; remove that task first`, { name })
