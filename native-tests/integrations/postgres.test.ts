@@ -137,12 +137,12 @@ async function stopAndExport(): Promise<void> {
 
 async function importAfterRefusal(t: Test): Promise<void> {
   await lab.tapmesh(manager(), 'service', 'scale', '-d', 'shop_db=1')
-  const { node } = await until('the service reports the loss',
+  const waiting = await until('the service reports the loss',
     async () =>
       (await lab.client(manager()).serviceTasks('shop_db')).find(({ error }) =>
         /data of volume "shop_data" is missing/.test(error)
       ))
-  t.equal(node!.name, home)
+  t.match(waiting, { state: 'pending', error: `is missing on ${home};` })
   await lab.tapmesh(home, 'volume', 'import', VOLUME, EXPORT)
 }
 
