@@ -11,13 +11,14 @@ async function startJob(t: ExecutionContext, services: string[] = []) {
   const request = { services, ports: [], timeoutMs: 0 }
   // The fake host has the program `app`.
   const nodes = makeNodes({ ...client,
-    createService: body => client.createService({ ...body, command: ['app', ...body.command!] }) },
+    createService: body => client.createService({ ...body, command: ['app', ...body.command!] }),
+    runTask: body => client.runTask({ ...body, command: ['app'] }) },
     '/run/docker.sock', line => lines.push(line))
   const ended = nodes.run('release', new Map([[await client.node('node1'), request]]))
     .then(results => [...results.values()][0] as unknown, ({ message }: Error) => message)
   await until(async () => (await client.services()).length > 0, 'the job')
   const [job] = await client.services()
-  return { client, ended, lines, request, command: job!.spec.task.command, task: await processOf(job!.name) }
+  return { client, ended, lines, nodes, request, command: job!.spec.task.command, task: await processOf(job!.name) }
 }
 
 test('a long request and a long result arrive whole, with the progress, and the job is removed', async t => {
@@ -42,4 +43,13 @@ test('a job that ends without a whole result has failed, whatever its exit code'
   }
   await removeLeftovers(client)
   t.deepEqual((await client.services()).map(({ name }) => name), ['tapmesh-migrate-mine'])
+})
+
+test('the end of a relay leaves the jobs that run beside it alone', async t => {
+  const { client, ended, nodes, task } = await startJob(t)
+  await nodes.withRelay([], async () => t.is((await client.networks()).length, 1))
+  t.deepEqual([await client.networks(), (await client.tasks()).length], [[], 1])
+  task.write('{"result":"done"}\n')
+  task.exit(0)
+  t.is(await ended, 'done')
 })

@@ -55,7 +55,7 @@ export function makeNodes(client: Client, engineSocket: string, report: (line: s
           command: commandOf(name, 'relaySecrets', { names }) })
         await use({ host: endpoints[0]!.address, port: RELAY_PORT }, name)
       } finally {
-        await removeLeftovers(client)
+        await removeRelay(client, name)
       }
     },
   }
@@ -108,19 +108,25 @@ async function readLog(client: Client, job: string): Promise<{ messages: Message
   return { messages, others }
 }
 
-/** Removes the jobs, the relay and its network. Call it only with the lock. */
+/** Removes the jobs and relays of an interrupted run. Call it only with the lock, before any job starts. */
 export async function removeLeftovers(client: Client): Promise<void> {
   const temporary = <T extends { name: string }>(all: T[]): string[] =>
     all.map(({ name }) => name).filter(name => TEMPORARY.test(name))
-  const unlessGone = (error: unknown): undefined => {
-    if (!(error instanceof NotFoundError)) throw error
-  }
   for (const name of temporary(await client.services())) await client.removeService(name).catch(unlessGone)
-  for (const name of temporary(await client.tasks())) await client.removeTask(name, true).catch(unlessGone)
-  for (const name of temporary(await client.networks())) {
-    await waitFor(() =>
-      client.removeNetwork(name).then(() => undefined,
-        (error: unknown) => (error instanceof ConflictError ? error.message : unlessGone(error)))
-    )
+  for (const name of new Set([...temporary(await client.tasks()), ...temporary(await client.networks())])) {
+    await removeRelay(client, name)
   }
+}
+
+/** Its task and its network have the same name. */
+async function removeRelay(client: Client, name: string): Promise<void> {
+  await client.removeTask(name, true).catch(unlessGone)
+  await waitFor(() =>
+    client.removeNetwork(name).then(() => undefined,
+      (error: unknown) => (error instanceof ConflictError ? error.message : unlessGone(error)))
+  )
+}
+
+function unlessGone(error: unknown): undefined {
+  if (!(error instanceof NotFoundError)) throw error
 }
