@@ -136,8 +136,14 @@ lab.test('egress policy decides what the task starts, and flows shows it', async
 })
 
 lab.test('a private IPv6 client gets replies on a host without public IPv6', async t => {
+  // A task with a port in host mode, such as the one above, always has a default route.
+  const [one] = await deploy(lab, { name: 'dns', constraints: ['node.hostname==node1'], networks: [{ network: 'dual' }],
+    ports: [{ ...SERVED[1]!, published: 5310 }], command: [...PEER, 'serve', '53'] }, 53)
+  await untilSteered(lab, 'node2', 5310, 'udp')
+  await untilPublished6(lab, 5310, 'udp', ['node2'])
   await lab.sh('node1', 'ip -6 route flush default')
+  const place = await placeOf(lab, one!)
   await until('the task has only the private route',
-    async () => (await lab.out(task, 'ip', '-6', 'route')).includes('fc00::/7'))
-  t.match(await peer('client', 'echo', IPV6.ofNode('node2'), 5301, 1), IPV6.client)
+    async () => (await lab.out(place, 'ip', '-6', 'route')).includes('fc00::/7'))
+  for (const port of [5301, 5310]) t.match(await peer('client', 'echo', IPV6.ofNode('node2'), port, 1), IPV6.client)
 })
