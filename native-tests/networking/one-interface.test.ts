@@ -239,6 +239,19 @@ lab.test('a client whose address is in the subnet of an overlay network of the t
   await lab.sh('client', 'ip address del 10.30.0.77/32 dev lo')
 })
 
+lab.test('doctor names a route that has come to overlap a bridge network whose gateway the host has', async t => {
+  await sh(
+    `docker network create --subnet 10.80.0.0/24 vpn; docker network create --internal --subnet 10.80.1.0/24 closed
+    docker network create --subnet 10.81.0.0/24 yielding
+    ip route add 10.80.0.0/16 via ${CLIENT}; ip address add 10.81.0.9/16 dev eth1`,
+  )
+  const overlaps = async () =>
+    (await lab.run('node1', 'tapmesh', 'doctor')).stdout.match(/network \S+ \(10\.8.*dev \w+/g)
+  t.same(await overlaps(), ['network vpn (10.80.0.0/24) overlaps route 10.80.0.0/16 dev eth1'])
+  await sh('ip route del 10.80.0.0/16; ip address del 10.81.0.9/16 dev eth1')
+  t.equal(await overlaps(), null)
+})
+
 lab.test('while the cluster is held for a downgrade, new tasks have the interfaces of 0.4.0', async t => {
   await sh('tapmesh cluster feature-level --max 8')
   const { where } = await serviceOnNode('held', '-p mode=host,published=8093,target=80')

@@ -92,11 +92,11 @@ export function subnetsElsewhere(records: ClusterRecords, nodeId: string): Taken
   })
 }
 
-/** Networks of the cluster whose addresses mean something else there, and what. */
+/** The networks whose addresses mean something else there, and what. */
 export function overlapsWith(taken: readonly Taken[], networks: readonly NetworkRecord[],
 ): { name: string; subnet: string; reason: string }[] {
   const obstacles = obstaclesOf(taken)
-  return networks.filter(({ scope }) => scope !== 'local').flatMap(({ name, subnet: subnet4, subnet6 }) =>
+  return networks.flatMap(({ name, subnet: subnet4, subnet6 }) =>
     [subnet4, subnet6 ?? []].flat().flatMap(subnet => {
       const cidr = Prefix.tryParse(subnet)!
       return obstacles.filter(one => one.cidr.overlaps(cidr)).map(({ reason }) => ({ name, subnet, reason }))
@@ -159,7 +159,8 @@ export class HostSubnets {
   #compare(): void {
     const { nodeId, records } = this.#link
     const taken = [...this.#own, ...subnetsElsewhere(records, nodeId)]
-    for (const { name, reason, subnet } of overlapsWith(taken, this.#parts.state.networks.list())) {
+    const networks = this.#parts.state.networks.list().filter(({ scope }) => scope !== 'local')
+    for (const { name, reason, subnet } of overlapsWith(taken, networks)) {
       this.#say(`network ${name} (${subnet}) overlaps ${reason}, so its addresses are ambiguous on that host; `
         + 'recreate the network with a different --subnet')
     }

@@ -1,10 +1,11 @@
 // Network subnets that overlap with other uses on this host, or are nearly full.
 import { familyOf } from '../../../../base/ip.ts'
-import { INGRESS_NETWORK } from '../../../../cluster/networks/subnets.ts'
+import { INGRESS_NETWORK, type Taken } from '../../../../cluster/networks/subnets.ts'
 import { addressUsage, REPLACE_INGRESS } from '../../../network/networks/free-addresses.ts'
 import { GATEWAY_NETWORK, gatewayNetworks } from '../../../network/networks/gateway.ts'
 import { hostSubnets, overlapsWith, subnetsOf } from '../../../network/networks/host-subnets.ts'
 import type { NetworkView } from '../../../network/networks/views.ts'
+import type { NetworkRecord } from '../../../store/state.ts'
 import { type Check, described, type DoctorParts, findingsOf, type Problem, settingText } from '../check.ts'
 
 const NAME = 'subnets'
@@ -17,7 +18,7 @@ export const subnets: Check = {
   run: async parts => {
     const { state: { networks }, host } = parts
     const taken = await hostSubnets(host, subnetsOf(networks.list()))
-    const overlaps = overlapsWith(taken, networks.list()).map(({ name, reason, subnet }) => ({
+    const overlaps = networks.list().flatMap(one => overlapsOf(one, taken)).map(({ name, reason, subnet }) => ({
       text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
       mend: name === INGRESS_NETWORK ? `${REPLACE_INGRESS}   # on a manager` : reason.startsWith(ROUTE)
         ? `ip${familyOf(subnet) === 6 ? ' -6' : ''} route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
@@ -26,6 +27,14 @@ export const subnets: Check = {
     const all = [...parts.status.networks, ...gatewayNetworks(parts)]
     return findingsOf(NAME, parts, [...overlaps, ...all.flatMap(network => lackOfAddresses(parts, network))])
   },
+}
+
+/** A local network counts only if the host has its gateway address, which the host declines inside a subnet of its own. */
+function overlapsOf(network: NetworkRecord, taken: readonly Taken[]): ReturnType<typeof overlapsWith> {
+  const overlaps = overlapsWith(taken, [network])
+  const hasGateway = network.bridge !== undefined && !network.internal
+    && overlaps.every(({ reason }) => reason.startsWith(ROUTE))
+  return network.scope !== 'local' || hasGateway ? overlaps : []
 }
 
 /** All nodes report a cluster network in the name of its allocator, so that their findings merge into one. */
