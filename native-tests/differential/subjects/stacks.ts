@@ -79,7 +79,9 @@ export async function scenario(side: Side): Promise<void> {
   await side.prints('output of a deployment with --prune', sorted(deploy(pruned, '--prune')))
   await side.prints('services after pruning', 'docker stack services shop --format {{.Name}}')
   await side.exits('changed content of a config', `echo changed >${FILES}/settings; ${deploy(pruned)}`)
-  await side.exits('missing external network', `echo '{version: "3.8", networks: {default: {external: true, name: x}},
+  // The name has a hyphen, so that it cannot be the start of a network's ID.
+  await side.exits('missing external network',
+    `echo '{version: "3.8", networks: {default: {external: true, name: no-such}},
     services: {a: {image: "${BOX}"}}}' | deploy broken`)
   await side.prints('data after a restart', 'update --force shop_db; docker exec $(task shop_db) cat /data/row')
 
