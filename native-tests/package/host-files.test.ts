@@ -86,3 +86,15 @@ t.test('a state directory that is a mount point is emptied', { skip }, async t =
       left: ['/srv/data', '/var/lib/tapmesh'] })
   }
 })
+
+t.test('the mounts of images end, but not a disk that holds the images', { skip }, async t => {
+  const point = '/var/lib/tapmesh/images/store/overlay'
+  // As podman does, with the store's private mount and the root directory of an image.
+  const image = `cd "$POINT"; mkdir -p a/diff b/diff b/merged; touch a/diff/file
+    mount -t overlay -o lowerdir=a/diff:b/diff overlay b/merged; cd /`
+  t.same(await purgeAfter(`mkdir -p "$POINT"; mount --bind "$POINT" "$POINT"; ${image}`, `POINT=${point}`),
+    { code: 0, stderr: '', left: ['/srv/data'] })
+  t.same(await purgeAfter(`${OTHER_DEVICE}; ${image}`,
+    `POINT=${point}`), { code: 0, stderr: kept(point),
+    left: ['/srv/data', '/var/lib/tapmesh', `${point}/a/diff/file`, `${point}/data`] })
+})
