@@ -95,6 +95,22 @@ async function taskPids(where = host!): Promise<string> {
   return tasks.map(task => task.pid).sort().join(' ')
 }
 
+const lowerStartLimit = () =>
+  host!.sh(`mkdir -p /run/systemd/system/${UNIT}.d
+    printf '[Unit]\\nStartLimitBurst=2\\nStartLimitIntervalSec=1h\\n' >/run/systemd/system/${UNIT}.d/low.conf
+    systemctl daemon-reload`)
+const restoreStartLimit = () =>
+  host!.sh(`rm -r /run/systemd/system/${UNIT}.d; systemctl daemon-reload
+    systemctl reset-failed ${UNIT}; systemctl start ${UNIT}`)
+
+/** Leaves the unit failed, with valid settings. */
+async function failUntilStartLimit(t): Promise<void> {
+  configure(host!, 'nonsense: 1\n')
+  t.equal((await host!.run('systemctl', 'restart', UNIT)).code, 1)
+  await untilSame(t, 'it gives up', async () => (await host!.run('systemctl', 'is-active', UNIT)).stdout, 'failed\n')
+  configure(host!)
+}
+
 const skip = lacks
 t.test('made, and lintian finds nothing that is not stated', { skip }, async t => {
   await makePackage('1.0.0')
@@ -191,16 +207,10 @@ t.test('an invalid configuration fails the reload, and the daemon keeps running'
 })
 
 t.test('the start limit counts failures, and not restarts by hand', { skip }, async t => {
-  await host!.sh(`mkdir -p /run/systemd/system/${UNIT}.d
-    printf '[Unit]\\nStartLimitBurst=2\\nStartLimitIntervalSec=1h\\n' >/run/systemd/system/${UNIT}.d/low.conf
-    systemctl daemon-reload`)
+  await lowerStartLimit()
   for (let n = 0; n < 3; n++) t.equal((await host!.run('systemctl', 'restart', UNIT)).code, 0)
-  configure(host!, 'nonsense: 1\n')
-  t.equal((await host!.run('systemctl', 'restart', UNIT)).code, 1)
-  await untilSame(t, 'it gives up', async () => (await host!.run('systemctl', 'is-active', UNIT)).stdout, 'failed\n')
-  configure(host!)
-  await host!.sh(`rm -r /run/systemd/system/${UNIT}.d; systemctl daemon-reload
-    systemctl reset-failed ${UNIT}; systemctl start ${UNIT}`)
+  await failUntilStartLimit(t)
+  await restoreStartLimit()
 })
 
 t.test('a standby forwards while starts fail, and a stop ends it but keeps its state', { skip }, async t => {
@@ -292,6 +302,20 @@ t.test('an upgrade under load: tasks and their connection live through it', { sk
   await host!.sh('touch /tmp/end')
   t.equal(await host!.out('tapmesh', 'wait', 'client'), '0')
   t.match(await host!.out('tapmesh', 'logs', 'client'), /^connected\nwhole [1-9]\d*$/)
+})
+
+t.test('an upgrade starts a daemon that has failed, but not one that was stopped', { skip }, async t => {
+  const state = async () => (await host!.run('systemctl', 'is-active', UNIT)).stdout.trim()
+  const tasks = await taskPids()
+  await host!.sh(`systemctl enable ${UNIT}; systemctl stop ${UNIT}; dpkg -i ${inHost('1.0.1')}`)
+  t.equal(await state(), 'inactive')
+  await lowerStartLimit()
+  await failUntilStartLimit(t)
+  await host!.out('dpkg', '-i', inHost('1.0.1'))
+  t.equal(await state(), 'active')
+  t.equal(await taskPids(), tasks)
+  await restoreStartLimit()
+  await host!.out('systemctl', 'disable', UNIT)
 })
 
 t.test('a downgrade to the last release, and an upgrade from it, leave tasks alone', {
