@@ -12,25 +12,31 @@ const TASKS = WORKERS * REPLICAS
 const UPDATES = 6
 const ROUNDS_MAX = 20
 
-test('50,000 tasks go through six updates, and a node that joins gets them all', t => {
-  t.timeout(600_000)
-  const cluster = new LargeCluster(WORKERS)
-  const report = (event: string): void => {
+const cluster = new LargeCluster(WORKERS)
+
+/** Each step continues from the one before. As one test, they would exceed ava's timeout on a busy machine. */
+function step(title: string, run: (t) => void): void {
+  test.serial(`50,000 tasks: ${title}`, t => {
+    run(t)
     const { rows, tombstones } = cluster.manager.tables.sizes()
     const { system, user } = process.cpuUsage()
-    t.log(`${event}: ${rows} rows, ${cluster.facts.tasks.size} of tasks, ${tombstones} deleted; `
+    t.log(`${rows} rows, ${cluster.facts.tasks.size} of tasks, ${tombstones} deleted; `
       + `${Math.round(process.memoryUsage.rss() / 1e6)} MB, ${Math.round((system + user) / 1e6)} s of CPU time`)
     t.true(rows < 0.8 * ROWS_MAX)
     t.true(cluster.facts.tasks.size <= 2 * TASKS + HISTORY_TOTAL_MAX)
-  }
-  for (let version = 1; version <= 1 + UPDATES; version += 1) {
-    t.true(cluster.deploy(REPLICAS, version, ROUNDS_MAX), `version ${version} runs`)
+  })
+}
+
+for (let version = 1; version <= 1 + UPDATES; version += 1) {
+  step(`version ${version} runs`, t => {
+    t.true(cluster.deploy(REPLICAS, version, ROUNDS_MAX))
     t.is([...cluster.workers.values()].reduce((sum, { starts }) => sum + starts, 0), version * TASKS)
-    report(`version ${version}`)
-  }
+  })
+}
+
+step('a node that joins gets them all', t => {
   cluster.join('late')
   t.true(cluster.converge(300_000))
-  report('join')
   for (const { tables } of cluster.holders) {
     t.like(tables.counters, { rowsFull: 0, ownerFull: 0 })
     t.is(tables.sizes().tombstones, TOMBSTONES_MAX)
