@@ -3,9 +3,8 @@ import type { Socket } from 'node:net'
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { FEATURES } from '../../cluster/features/level.ts'
-import { fullName, scopeOf } from '../../cluster/secrets/registry-logins.ts'
 import {
-  checkImageName, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
+  checkImageName, digestOf, familiarName, fullName, LOCAL_IMAGE, repositoryOf, scopeOf, withTag,
 } from '../../cluster/services/spec/image-names.ts'
 import type { PinnedImage, ResolvedImage } from '../../daemon/runtime/images/images.ts'
 import type { Auths } from '../../daemon/runtime/images/logins.ts'

@@ -1,6 +1,7 @@
 // Which images a shared registry login applies to.
 import test from 'ava'
-import { isInScope, loginScopeOf, loginSecretName, SCOPE_LABEL, scopeOf } from './registry-logins.ts'
+import { isInScope, loginScopeOf, loginSecretName, SCOPE_LABEL } from './registry-logins.ts'
+import { scopeOf } from '../services/spec/image-names.ts'
 
 const rows: [image: string, scope: string, isIn: boolean][] = [
   ['a.example/app:1', 'a.example', true],

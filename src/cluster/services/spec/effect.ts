@@ -7,7 +7,7 @@ import { filesOf } from '../../secrets/rows.ts'
 import type { ServiceSpec, ServiceTemplate } from '../rows.ts'
 import { parseDevice } from './devices.ts'
 import { isDockerSocketMount } from './docker-socket.ts'
-import { familiarName } from './image-names.ts'
+import { familiarName, fullName } from './image-names.ts'
 import { cleanPath } from './mounts.ts'
 
 /**
@@ -23,12 +23,13 @@ export function liveOptionsOf(task: ServiceTemplate): Pick<ServiceTemplate, type
 /** A text that is equal for two templates exactly when their tasks behave alike. */
 export function effectOf(template: ServiceTemplate): string {
   const { configs, identity: _, pullsTag: _pullsTag, secrets, ...task } = template
-  const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
+  const { entrypoint, hosts = [], image, imageName, mounts = [], resources, stopSignal } = task
   const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
   return canonical({
     ...withoutDefaults({
       ...task,
       ...Object.fromEntries(LIVE_OPTIONS.map(name => [name, undefined])),
+      image: image && fullName(image),
       imageName: imageName && familiarName(imageName.replace(/@.*/, '')),
       stopSignal: stopSignal && parseSignal(stopSignal),
       dockerApi: mounts.some(isDockerSocketMount) && (task.dockerApi ?? 'read-only'),

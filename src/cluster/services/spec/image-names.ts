@@ -3,6 +3,7 @@ import { UsageError } from '../../../base/errors.ts'
 
 /** The maximum length of a name. The distribution specification allows 255 characters for its repository. */
 export const IMAGE_NAME_MAX = 512
+export const DEFAULT_REGISTRY = 'docker.io'
 /** Why a name has no digest, if no registry was asked. */
 export const LOCAL_IMAGE = 'it is a local image'
 
@@ -56,4 +57,21 @@ export function withDigest(name: string, { reference }: Readonly<{ reference: st
 /** As Docker's clients write it: with a tag or digest, and without "docker.io/library/". */
 export function familiarName(image: string): string {
   return withTag(image).replace(/^(?:index\.)?docker\.io\//, '').replace(/^library\/(?=[^/]+$)/, '')
+}
+
+/** What `login` was given, as podman records it: "https://index.docker.io/v1/" is "docker.io". */
+export function scopeOf(registry: string): string {
+  const [, host] = /^https?:\/\/([^/]+)/.exec(registry) ?? []
+  return (host ?? registry.replace(/\/+$/, '')).replace(/^(?:index|registry-1)\.docker\.io(?=\/|$)/, DEFAULT_REGISTRY)
+}
+
+/** Whether the name of an image begins with a registry. */
+export function hasRegistry(image: string): boolean {
+  return /^(?:localhost|[^/]*[.:][^/]*)\//.test(image)
+}
+
+/** As Docker completes a name: "redis:7" is "docker.io/library/redis:7". */
+export function fullName(image: string): string {
+  const full = hasRegistry(image) ? scopeOf(image) : `${DEFAULT_REGISTRY}/${image}`
+  return full.replace(/^docker\.io\/(?=[^/]+$)/, '$&library/')
 }

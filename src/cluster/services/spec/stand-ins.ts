@@ -1,6 +1,5 @@
 // Stand-ins: substitutes for public images, for nodes that reach no registry. scripts/lab.d/stand-ins builds some.
-import { fullName } from '../../secrets/registry-logins.ts'
-import { withTag } from './image-names.ts'
+import { fullName, withTag } from './image-names.ts'
 
 type Image = Readonly<{ Config?: { Labels?: Record<string, string> | null | undefined } | null | undefined }>
 

@@ -1,8 +1,7 @@
 // The API operations on this node's images.
 import { z } from 'zod'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
-import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { checkImageName, familiarName, hasRegistry, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import type { Images } from './images.ts'
 import {

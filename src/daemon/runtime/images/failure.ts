@@ -1,7 +1,6 @@
 // Translates podman's many errors for a missing image into Docker's wording.
 import { NotFoundError } from '../../../base/errors.ts'
-import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { familiarName } from '../../../cluster/services/spec/image-names.ts'
+import { familiarName, hasRegistry } from '../../../cluster/services/spec/image-names.ts'
 
 /** A task cannot start because its image is missing. A later attempt may succeed. */
 export class ImageError extends NotFoundError {}

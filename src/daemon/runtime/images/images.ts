@@ -5,9 +5,9 @@ import { dirname } from 'node:path'
 import { z } from 'zod'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
-import { hasRegistry, isInScope } from '../../../cluster/secrets/registry-logins.ts'
+import { isInScope } from '../../../cluster/secrets/registry-logins.ts'
 import {
-  checkImageName, copyTagOf, digestOf, familiarName, LOCAL_IMAGE, repositoryOf, withTag,
+  checkImageName, copyTagOf, digestOf, familiarName, hasRegistry, LOCAL_IMAGE, repositoryOf, withTag,
 } from '../../../cluster/services/spec/image-names.ts'
 import { STAND_IN_RETRY_MS, standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { Exclusive } from '../../common/exclusive.ts'

@@ -2,8 +2,8 @@
 // image from automatic removal.
 import { statSync } from 'node:fs'
 import { UsageError } from '../../../base/errors.ts'
-import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { checkImageName, familiarName, repositoryOf, withTag } from '../../../cluster/services/spec/image-names.ts'
+import { checkImageName, familiarName, hasRegistry, repositoryOf,
+  withTag } from '../../../cluster/services/spec/image-names.ts'
 import { standsInFor } from '../../../cluster/services/spec/stand-ins.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'

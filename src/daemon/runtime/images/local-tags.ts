@@ -2,8 +2,7 @@
 // "localhost/" or "docker.io/", so its store does not distinguish them from tags that were pulled.
 import { replaceUnsynced } from '../../../base/atomic-files.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
-import { fullName, hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { withTag } from '../../../cluster/services/spec/image-names.ts'
+import { fullName, hasRegistry, withTag } from '../../../cluster/services/spec/image-names.ts'
 
 const FILE = 'local-tags'
 

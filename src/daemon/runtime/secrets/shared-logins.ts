@@ -1,8 +1,9 @@
 // Registry logins that managers share with the nodes that need them: cluster/secrets/registry-logins.ts.
 import { TapmeshError } from '../../../base/errors.ts'
 import {
-  hasRegistry, isInScope, loginScopeOf, loginSecretName, mayHaveLogin, SCOPE_LABEL,
+  isInScope, loginScopeOf, loginSecretName, mayHaveLogin, SCOPE_LABEL,
 } from '../../../cluster/secrets/registry-logins.ts'
+import { hasRegistry } from '../../../cluster/services/spec/image-names.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { Auths, ClusterLogins } from '../images/logins.ts'
 import { rightsFacts } from '../../store/records/facts.ts'

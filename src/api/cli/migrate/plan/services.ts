@@ -1,10 +1,9 @@
 // Translates a Swarm service into a request for tapmesh, with the conversion of tapmesh's own Docker API.
 import { messageOf, TapmeshError } from '../../../../base/errors.ts'
-import { fullName } from '../../../../cluster/secrets/registry-logins.ts'
 import { meetsAll, storedConstraint } from '../../../../cluster/services/spec/constraints.ts'
 import { DOCKER_API_LABEL, DOCKER_VOLUMES,
   isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
-import { digestOf, repositoryOf, withTag } from '../../../../cluster/services/spec/image-names.ts'
+import { digestOf, fullName, repositoryOf, withTag } from '../../../../cluster/services/spec/image-names.ts'
 import type { Pinned, ServiceInput } from '../../../../cluster/services/spec/requests.ts'
 import type { NodeView, ServiceCreate } from '../../../client.ts'
 import { parseServiceSpec } from '../../../docker/service-spec.ts'
