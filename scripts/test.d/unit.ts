@@ -29,8 +29,10 @@ export async function runUnit(files: readonly string[], context: JobContext, tim
   writeFileSync(timesFile, '')
   const groups = groupsOf(files, sourceOf)
   writeFileSync(join(directory, 'groups'), JSON.stringify(groups))
+  // One test of a long file can need 10 CPU minutes, and shares two CPUs with four other jobs.
+  const ava = [npmProgram('ava'), '--tap', `--timeout=${Math.round(timeoutMs / 3)}`]
   try {
-    const { problem, stderr } = await runProgram([npmProgram('ava'), '--tap', ...groups.map(([first]) => first!)],
+    const { problem, stderr } = await runProgram([...ava, ...groups.map(([first]) => first!)],
       { ...context, timeoutMs, onLine: line => reader.line(line),
         env: { ...context.env, TEST_UNIT_DIRECTORY: directory } })
     reader.end()

@@ -14,7 +14,7 @@ const ROUNDS_MAX = 20
 
 const cluster = new LargeCluster(WORKERS)
 
-/** Each step continues from the one before. As one test, they would exceed ava's timeout on a busy machine. */
+/** Each step continues from the one before. */
 function step(title: string, run: (t) => void): void {
   test.serial(`50,000 tasks: ${title}`, t => {
     run(t)
