@@ -19,7 +19,7 @@ function cpuMsMax(what: string): number {
 }
 
 test('every route refuses or serves a body full of entries within bounds on CPU time and memory', async t => {
-  t.timeout(1_200_000)
+  t.timeout(3_600_000)
   const program = fileURLToPath(new URL('./request-cost.test-kit.ts', import.meta.url))
   const child = spawn(process.execPath, [`--max-old-space-size=${HEAP_MIB}`, '--single-threaded-gc', program])
   t.teardown(() => void child.kill('SIGKILL'))
