@@ -9,7 +9,7 @@ readonly nodes=$here/vagrant/nodes packages=$here/packages token=$here/token
 readonly config=/etc/tapmesh/tapmesh.yaml mesh_port=7946
 # The package's dependencies, the programs of the course, and what images need.
 readonly tools=(iproute2 nftables libpcap0.8 tcpdump curl iputils-ping openssl haproxy podman crun tini-static busybox-static
-  skopeo util-linux-extra)
+  skopeo util-linux-extra libatomic1)
 # This only detects a hang. An emulated guest with a tenth of a CPU needs minutes to start the daemon.
 readonly daemon_seconds=900
 

@@ -35,6 +35,12 @@ const LAB_DEADLINE_FACTOR = 5
 
 const BUILD_TIMEOUT_MS = 600_000
 
+/** The node_modules for an unpacked release. scripts/setup installs those of the releases that run on Node 24. */
+export function packagesOf(tree: string): string {
+  const { engines } = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8'))
+  return join(ROOT, engines.node === '>=24' ? 'node_modules/.node-24' : '', 'node_modules')
+}
+
 /** scripts/test provides one directory for all jobs of a run. */
 function treesDirectory(): string {
   const shared = process.env['RELEASE_TREES']
@@ -45,7 +51,7 @@ function treesDirectory(): string {
 }
 
 /**
- * The source tree of a release, with the packages of this one. It exists from the first test on. Jobs share it, so a
+ * The source tree of a release, with its Node and packages. It exists from the first test on. Jobs share it, so a
  * test must not change it.
  * @param isThere false if the commit is missing; then nothing is unpacked
  * @param failureDetectionMultiplier has the effect of today's setting, by changing constants in the unpacked copy
@@ -71,9 +77,9 @@ async function build(tree: string, failureDetectionMultiplier: number, commit: R
     if (code !== 0) throw new Error(`cannot build release ${commit}: ${stderr}`)
   }
   await run('git -C "$0" archive "$1" bin scripts src package.json package-lock.json | tar -xC "$2"')
-  symlinkSync(join(ROOT, 'node_modules'), join(partial, 'node_modules'))
+  symlinkSync(packagesOf(partial), join(partial, 'node_modules'))
   if (hasTimers(commit)) {
-    await run('"$2/scripts/package" tree --out "$2/packaged"; ln -sfn "$0/node_modules" "$2/packaged/node_modules"')
+    await run('"$2/scripts/package" tree --out "$2/packaged"; cp -PT --remove-destination "$2"{,/packaged}/node_modules')
   } else {
     scaleConstants(partial, failureDetectionOf(commit), failureDetectionMultiplier)
     scaleConstants(partial, LAB_DEADLINES, LAB_DEADLINE_FACTOR)

@@ -1,7 +1,7 @@
 // The same super-frames, and the same stream of TCP, through the kernel's VXLAN device and through
 // ours: what is on the wire inside is the same.
 // job: packet-io
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   A, ACK, B, faultOf, payloadAt, segmentsOf, shapeOf, TCP, UDP,
 } from '../../src/path/offload/offload.test-kit.ts'
@@ -57,7 +57,7 @@ function fits(frame: SuperFrame): boolean {
     && (frame.spec.protocol === UDP || frame.size >= TCP_SEGMENT_MIN)
 }
 
-function superFrames(): SuperFrame[] {
+async function superFrames(): Promise<SuperFrame[]> {
   const special: Partial<SuperSpec>[] = [
     {}, { version: 6 }, { protocol: UDP }, { version: 6, protocol: UDP },
     { flags: ACK | 0x89, segments: 3 }, { id: 0xfffe, sequence: 0xffffff00 },
@@ -65,7 +65,7 @@ function superFrames(): SuperFrame[] {
     { version: 6, options: 1 }, { version: 6, options: 2, protocol: UDP },
     { fill: 'ones' }, { fill: 'zeros', protocol: UDP }, { fragment: 0 },
   ]
-  const random = fc.sample(usual, { seed: SEED, numRuns: FRAMES * 2 })
+  const random = await fc.sample(usual, { seed: SEED, numRuns: FRAMES * 2 })
   // Each is a flow of its own: what the tunnel promises of order is order within a flow.
   return [...special.map(specOf), ...random]
     .map((spec, n) => superFrame({ ...spec, sourcePort: FIRST_PORT + n }, A, B)).filter(fits)
@@ -137,7 +137,7 @@ async function sendSlowly(where: string, device: string, frames: readonly SuperF
 }
 
 lab.test('super-frames are cut into the same packets, octet for octet', async t => {
-  const frames = superFrames()
+  const frames = await superFrames()
   const wanted = frames.map(({ octets, size }) => segmentsOf(octets, size))
   const count = wanted.flat().length
   t.ok(frames.length === FRAMES && count > 500, `${count} segments`)

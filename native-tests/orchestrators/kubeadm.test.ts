@@ -107,3 +107,9 @@ cluster.test('a Service and a host port lead to a pod', async t => {
   }
   t.pass()
 })
+
+cluster.test('the plugin runs on a node without libatomic', async t => {
+  const script = `for file in /usr/lib/*/libatomic.so.1; do mount --bind /dev/null "$(readlink -f "$file")"; done
+    echo '{"cniVersion": "1.0.0"}' | CNI_COMMAND=VERSION /opt/cni/bin/tapmesh`
+  t.match(await lab.out('node2', 'unshare', '--mount', 'sh', '-ec', script), 'supportedVersions')
+})

@@ -13,6 +13,7 @@ ln -s /run "$root/var/run"
 "$node" --no-warnings "$tree/scripts/package.d/javascript.ts" "$program/dist" /var/cache/tapmesh
 "$node" "$tree/scripts/package.d/modules.ts" "$tree/node_modules" "$program/node_modules" "$3"
 cp -r "$tree/bin" "$tree/package.json" "$program"
+install -D -m 644 -t "$program/lib" "$(ldd "$node" | grep -oP '/\S+/libatomic\S+')"
 ln -s ../lib/tapmesh/bin/tapmesh "$root/usr/bin"
 
 mapfile -t tools < <(type -P sh readlink rm test ip nft setpriv nice chrt taskset)

@@ -14,7 +14,7 @@ import { DebianHost } from './debian-host.ts'
 import { mainJob } from './main-job.ts'
 import { lacking } from '../harness/needs.ts'
 import { TCP_CONNECTIONS, UDP_FLOWS } from '../harness/open-flows.ts'
-import { SECOND_RELEASE } from '../harness/release.ts'
+import { packagesOf, SECOND_RELEASE } from '../harness/release.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
@@ -324,7 +324,7 @@ t.test('a downgrade to the last release, and an upgrade from it, leave tasks alo
   const tree = join(folder, 'release')
   await must('bash', '-euo', 'pipefail', '-c', 'mkdir "$2"; git -C "$0" archive "$1" | tar -xC "$2"',
     ROOT, SECOND_RELEASE, tree)
-  symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
+  symlinkSync(packagesOf(tree), join(tree, 'node_modules'))
   await must(join(tree, 'scripts/package'), 'deb', '--quick', '--version', '0.9.0', '--out', join(host!.root, 'opt'))
   const version = async () =>
     (JSON.parse(await host!.out('tapmesh', 'status', '--json')) as { version: string }).version

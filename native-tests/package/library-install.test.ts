@@ -13,8 +13,8 @@ import { useDirectory, UserProject } from './user-project.ts'
 
 const SIZE_MAX_BYTES = 15e6
 const RUNTIME = `node-linux-${process.arch}`
-const OLD_VERSIONS = ['20.20.2', '22.20.0']
-const OLDEST_SUPPORTED = '24.0.0'
+const OLD_VERSIONS = ['20.20.2', '24.24.0']
+const OLDEST_SUPPORTED = '26.0.0'
 const OPEN = `import { openOverlay, TapmeshError } from 'tapmesh-overlay'
   await openOverlay({ address: '192.168.56.11', subnet: '10.9.0.0/24', key: Buffer.alloc(32) }).then(
     overlay => overlay.close().then(() => console.log('opened')),
@@ -101,7 +101,7 @@ lab.test('an older Node.js gets TM_ABSENT', async t => {
   const project = await installed('tarball')
   for (const version of OLD_VERSIONS) {
     t.equal(await lab.out('node1', await installNode(version), project.path('open.js')),
-      `true TM_ABSENT the overlay requires Node.js 24 or later, but this is v${version}; upgrade Node.js\n`)
+      `true TM_ABSENT the overlay requires Node.js 26 or later, but this is v${version}; upgrade Node.js\n`)
   }
 })
 

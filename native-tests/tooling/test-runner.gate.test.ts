@@ -157,7 +157,7 @@ t.test('setup has nothing to do a second time, from any folder', async t => {
   t.equal((await exec(command, TIMEOUT_MS)).code, 0)
   const { code, stdout } = await exec(command, TIMEOUT_MS)
   t.equal(code, 0)
-  t.match(stdout, 'ready: node v24.')
+  t.match(stdout, 'ready: node v26.')
   t.notMatch(stdout, /installing|compiling/)
 })
 

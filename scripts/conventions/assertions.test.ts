@@ -1,4 +1,4 @@
-// In the patterns of node-tap, `[]` matches every array and `{}` every object, so they cannot assert that one is empty.
+// Assertions that cannot fail. In the patterns of node-tap, `[]` matches every array and `{}` every object.
 import test from 'ava'
 import { filesIn, read } from './files.ts'
 import { isMark, type Token, tokensOf } from './tokens.test-kit.ts'
@@ -46,4 +46,9 @@ test('an empty pattern is found at any depth, and nowhere else', t => {
   const sound = ['t.same(a, [])', 't.match(f({}, []), [1])', 't.match(a, { b: f([]) })', 't.match(a, "[]", {})',
     'a.match(/b/g) ?? []', 'set.has(a) ? [] : [a]']
   t.deepEqual(sound.filter(code => emptyPatterns(code).length > 0), [])
+})
+
+test('every test waits for its properties', t => {
+  const unawaited = /(?<!await |[tT]hrowsAsync\()\bfc\.(?:assert|sample)\(/
+  t.deepEqual(filesIn().filter(path => path.endsWith('.ts') && unawaited.test(read(path))), [])
 })

@@ -15,7 +15,7 @@ const relationOf = ({ debian, formerly }: ProgramNeed): string =>
   formerly === undefined ? debian : `${debian} | ${formerly.in} (<< ${formerly.before}~)`
 
 test('the Debian package depends on the required programs, and recommends the others', t => {
-  const libraries = ['libc6', 'libgcc-s1', 'libstdc++6']
+  const libraries = ['libatomic1', 'libc6', 'libgcc-s1', 'libstdc++6']
   // Its removal script runs ip, and the manual runs tcpdump.
   const isDependency = (need: ProgramNeed) => need.isRequired === true || need === PROGRAMS.ip
   t.deepEqual(relations('Depends').sort(), [...libraries, ...NEEDS.filter(isDependency).map(relationOf)].sort())

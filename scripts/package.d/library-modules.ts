@@ -49,7 +49,7 @@ export async function writeLibraryModules(root: string, main: string, dist: stri
       splitting: true,
       format: 'esm',
       platform: 'node',
-      target: 'node24',
+      target: 'node26',
       banner: { js: BANNER },
       legalComments: 'none',
       preserveSymlinks: true,

@@ -15,7 +15,7 @@ const ENTRY = { types: './types/overlay/overlay.d.ts', default: './dist/overlay.
 const README = `# ${NAME}
 
 The overlay network of tapmesh as a library: it connects network namespaces on several Linux hosts through VXLAN, and
-balances virtual IPs, without a daemon. It requires root and Node.js 24 or later.
+balances virtual IPs, without a daemon. It requires root and Node.js 26 or later.
 
 Start with [the example](examples/vip.ts) and [the reference](docs/reference/library.md).
 `

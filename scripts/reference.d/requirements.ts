@@ -5,6 +5,7 @@ import { code, page, sentence, table } from './markdown.ts'
 export function requirementsPage(): string {
   return page('Host requirements', 'src/base/requirements.ts', [
     'tapmesh needs root on Linux 5.10 or later, on x86-64 or arm64 with glibc, and the POSIX shell and utilities.\n'
+    + 'Its Node.js also needs libstdc++ and libatomic (`libatomic1` on Debian and Ubuntu).\n'
     + 'If a program or kernel module below is missing, only the features in its row stop.\n'
     + '[`tapmesh doctor`](doctor.md#requirements) reports a required one (in bold) as an error, and any other in a note.',
     '## Programs',

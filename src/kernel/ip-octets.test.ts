@@ -28,12 +28,12 @@ for (const text of ['', 'fe80::1%eth0', '10.0.1', '1:2:3', 'fe80::1::2', 'node2'
   })
 }
 
-test('every address comes back', t => {
+test('every address comes back', async t => {
   const octets = fc.oneof(
     fc.uint8Array({ minLength: 4, maxLength: 4 }), fc.uint8Array({ minLength: 16, maxLength: 16 }),
     fc.array(fc.constantFrom(0, 0, 0, 1), { minLength: 16, maxLength: 16 }).map(Buffer.from),
   )
-  fc.assert(fc.property(octets, given => {
+  await fc.assert(fc.property(octets, given => {
     t.deepEqual(octetsOfIp(ipOfOctets(Buffer.from(given))), Buffer.from(given))
   }))
 })

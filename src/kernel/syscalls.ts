@@ -14,8 +14,7 @@ function answer(result: number): number {
 
 /** Address of the first octet of `memory`, which must never be grown or detached: it stays put. */
 export function addressOf(memory: ArrayBuffer | SharedArrayBuffer | Uint8Array): number {
-  // In early releases of Node.js 24, on which the library may run, an addon cannot take a SharedArrayBuffer itself.
-  return Number(koffi.address(memory instanceof SharedArrayBuffer ? new Uint8Array(memory) : memory))
+  return Number(koffi.address(memory))
 }
 
 const cOpen = libc.func('int open(const char *, int, int)')

@@ -13,7 +13,7 @@ export const TapmeshError = BaseError as {
   readonly prototype: TapmeshError
 }
 
-const NODE_MAJOR_MIN = 24
+const NODE_MAJOR_MIN = 26
 
 /**
  * Starts this host's part of an overlay network: one thread for VXLAN, and one for gossip. It first deletes the

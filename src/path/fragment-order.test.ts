@@ -63,11 +63,11 @@ test('IPv6 fragments are ordered in the same way, and an atomic fragment is a wh
   t.deepEqual(order([...first, second[0]!.slice(0, 61), ...second]), [0, 1, 2, 3, 4])
 })
 
-test('no frame is lost or repeated, datagrams complete in order, and their fragments stay in order', t => {
+test('no frame is lost or repeated, datagrams complete in order, and their fragments stay in order', async t => {
   const shapes = fc.array(fc.tuple(fc.nat(200), fc.constantFrom(1, 2, 2, 2, 2, 2, 3, 5)),
     { maxLength: 90, size: 'max' })
   const allPairs = Array.from({ length: 90 }, (_, id) => [id, 2])
-  fc.assert(fc.property(shapes, fc.nat(3), (list, skipped) => {
+  await fc.assert(fc.property(shapes, fc.nat(3), (list, skipped) => {
     // A read may start in the middle of a datagram.
     const frames = list.flatMap(([id, fragments], n) =>
       datagram(id, fragments).map((frame, part) => ({ frame, id, n, isLast: part === fragments - 1 }))).slice(skipped)

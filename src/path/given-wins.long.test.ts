@@ -121,8 +121,8 @@ function inside(mesh: Mesh, event: Event & { type: 'inside' }): string {
   return got === expected ? '' : `for ${receiver}, and ${got} got it`
 }
 
-test('what is given wins over what was learned, in every order of events', t => {
-  fc.assert(fc.property(fc.array(anEvent, { minLength: 1, maxLength: 40 }), events => {
+test('what is given wins over what was learned, in every order of events', async t => {
+  await fc.assert(fc.property(fc.array(anEvent, { minLength: 1, maxLength: 40 }), events => {
     const mesh = new Mesh()
     for (const event of events) {
       if (event.type === 'give') mesh.give(event)

@@ -224,7 +224,7 @@ for (const [name, frame] of AS_IT_IS) {
   })
 }
 
-test('of any options only the MSS and the checksum change, and it stays right', t => {
+test('of any options only the MSS and the checksum change, and it stays right', async t => {
   const options = fc.uint8Array({ maxLength: 10 }).chain(({ length }) => fc.array(
     fc.oneof(fc.constantFrom(0, 1, 1, 2, 4, 5, 29), fc.nat(255)),
     { minLength: length * 4, maxLength: length * 4 }))
@@ -232,7 +232,7 @@ test('of any options only the MSS and the checksum change, and it stays right', 
     [...new Array<number>(nops).fill(1), 2, 4, mss >> 8, mss & 255,
       ...new Array<number>((4 - nops % 4) % 4).fill(0)])
   const { lab, one, a, b } = pair({ mtu: 576 })
-  fc.assert(fc.property(fc.oneof(options, likely), fc.constantFrom(4 as const, 6 as const),
+  await fc.assert(fc.property(fc.oneof(options, likely), fc.constantFrom(4 as const, 6 as const),
     fc.uint8Array({ maxLength: 40 }), (list, version, payload) => {
       const frame = syn({ version, options: hexOf(Uint8Array.from(list)), payload })
       const before = one.count('tcp.mss_clamped')

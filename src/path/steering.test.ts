@@ -57,9 +57,9 @@ const other = fc.tuple(fc.uint8Array({ minLength: 12, maxLength: 12 }), port.fil
   Uint8Array.of(...macs, type >> 8, type & 255, ...payloadOf(46)))
 
 for (const [name, frames] of [['IPv4', v4], ['IPv6', v6], ['neither', other]] as const) {
-  test(`the same worker: any frame of ${name}`, t => {
+  test(`the same worker: any frame of ${name}`, async t => {
     const most = fc.integer({ min: 1, max: WORKERS_MAX })
-    fc.assert(fc.property(frames, most, fc.constantFrom(...PORTS), (octets, some, ports) => {
+    await fc.assert(fc.property(frames, most, fc.constantFrom(...PORTS), (octets, some, ports) => {
       const workers = Math.min(some, ports)
       return runEbpf(makeSteering(workers, ports), octets)
         === workerOf(hash(octets), workers, ports)

@@ -60,16 +60,16 @@ function octetsOf(dv: DataView): Uint8Array {
   return new Uint8Array(dv.buffer)
 }
 
-test('a translated packet is the one that its ends would have sent', t => {
-  fc.assert(fc.property(packet, ends, ({ protocol, kind, ends: from, payload }, to) => {
+test('a translated packet is the one that its ends would have sent', async t => {
+  await fc.assert(fc.property(packet, ends, ({ protocol, kind, ends: from, payload }, to) => {
     const dv = make(protocol, kind, from, payload)
     rewrite(dv, protocol, kind, to)
     t.deepEqual(octetsOf(dv), octetsOf(make(protocol, kind, to, payload)))
   }), { numRuns: 2000 })
 })
 
-test('translated back it is what it was, also when it was damaged', t => {
-  fc.assert(fc.property(packet, ends, fc.nat(), (given, to, n) => {
+test('translated back it is what it was, also when it was damaged', async t => {
+  await fc.assert(fc.property(packet, ends, fc.nat(), (given, to, n) => {
     const { protocol, kind, ends: from, payload } = given
     const dv = make(protocol, kind, from, payload)
     // Damage to what follows the ports; not to the checksum, whose two zeros are one number.
@@ -110,8 +110,8 @@ function errorAbout(quoted: DataView, octets: number): DataView {
   return dv
 }
 
-test('a quoted packet is translated with all checksums, whole or cut after its ports', t => {
-  fc.assert(fc.property(packet, ends, fc.nat(), ({ protocol, ends: from, payload }, to, n) => {
+test('a quoted packet is translated with all checksums, whole or cut after its ports', async t => {
+  await fc.assert(fc.property(packet, ends, fc.nat(), ({ protocol, ends: from, payload }, to, n) => {
     const quoted = make(protocol, 'right', from, payload)
     const octets = HEADER + 8 + n % (quoted.byteLength - HEADER - 7)
     fc.pre(octets !== HEADER + 17) // nobody cuts a checksum in two

@@ -105,8 +105,8 @@ function packetOf({ before, after, payload, ends, isPartial }: Syn, mss: number)
 const totalOf = (dv: DataView, octets: number): number =>
   foldSum(sumOctets(dv, L4, octets, pseudoSumIpv4(dv, AT, PROTOCOL_TCP, octets)))
 
-test('a lowered segment is the one that would have been sent with the lower number', t => {
-  fc.assert(fc.property(syn, one => {
+test('a lowered segment is the one that would have been sent with the lower number', async t => {
+  await fc.assert(fc.property(syn, one => {
     const { dv, memory, headerOctets, octets } = packetOf(one, one.mss)
     t.is(lowerTcpMss(dv, L4, headerOctets, one.to, one.isPartial), one.to < one.mss)
     const wanted = packetOf(one, Math.min(one.mss, one.to)).memory
@@ -122,8 +122,8 @@ test('a lowered segment is the one that would have been sent with the lower numb
   }), { numRuns: 2000 })
 })
 
-test('a damaged segment stays as damaged as it was', t => {
-  fc.assert(fc.property(syn, fc.nat(), (one, n) => {
+test('a damaged segment stays as damaged as it was', async t => {
+  await fc.assert(fc.property(syn, fc.nat(), (one, n) => {
     const { dv, memory, headerOctets, octets } = packetOf({ ...one, isPartial: false }, one.mss)
     const at = L4 + headerOctets + n % Math.max(1, one.payload.length)
     if (one.payload.length > 0) memory[at]! ^= 0xa5
@@ -133,12 +133,12 @@ test('a damaged segment stays as damaged as it was', t => {
   }), { numRuns: 1000 })
 })
 
-test('of options that are any octets nothing is read or written outside', t => {
+test('of options that are any octets nothing is read or written outside', async t => {
   const any = fc.uint8Array({ maxLength: 10 }).chain(words =>
     fc.uint8Array({ minLength: words.length * 4, maxLength: words.length * 4 }))
   const likely = fc.array(fc.constantFrom(0, 1, 2, 2, 3, 4, 5, 8, 29, 255), {
     minLength: 40, maxLength: 40 }).map(list => Uint8Array.from(list))
-  fc.assert(fc.property(fc.oneof(any, likely), fc.nat(0xffff), (options, to) => {
+  await fc.assert(fc.property(fc.oneof(any, likely), fc.nat(0xffff), (options, to) => {
     const headerOctets = TCP_HEADER_OCTETS + options.length
     const memory = new Uint8Array(headerOctets)
     memory.set(options, TCP_HEADER_OCTETS)

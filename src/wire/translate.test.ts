@@ -56,10 +56,10 @@ function errorToIpv6(message: Uint8Array, ends: Ends): Uint8Array | null {
   return length === NOT_TRANSLATED ? null : memory.slice(0, length)
 }
 
-test('IPv6 packets and fragments become the same IPv4 packets, without extension headers', t => {
+test('IPv6 packets and fragments become the same IPv4 packets, without extension headers', async t => {
   const anyFragment = fc.option(fc.record({ offset: fc.constantFrom(0, 0, 8, 1232, 64_000), hasMore: fc.boolean() }),
     { nil: undefined, freq: 2 })
-  fc.assert(fc.property(anyPacket, anyFragment, fc.integer(), fc.constantFrom('full', 'partial'),
+  await fc.assert(fc.property(anyPacket, anyFragment, fc.integer(), fc.constantFrom('full', 'partial'),
     ({ six, four, protocol, payload, ...header }, fragment, id, checksum) => {
       const isLater = fragment !== undefined && fragment.offset > 0
       const body = (ends: Ends): Uint8Array => transport(isLater ? six : ends, protocol, payload, { checksum })
@@ -94,8 +94,8 @@ test('what RFC 7915 does not translate is refused', t => {
   })) t.is(toIpv4(packet, FOUR), null, name)
 })
 
-test('an error is translated with the packet that it quotes, and cut to the limit of its family', t => {
-  fc.assert(fc.property(anyPacket, fc.integer({ min: 4, max: 1400 }), fc.nat(10), fc.boolean(),
+test('an error is translated with the packet that it quotes, and cut to the limit of its family', async t => {
+  await fc.assert(fc.property(anyPacket, fc.integer({ min: 4, max: 1400 }), fc.nat(10), fc.boolean(),
     ({ six, four, protocol, payload, extensions, ...common }, quotedBytes, optionWords, isFragment) => {
       const header = { ...common, id: isFragment ? 9 : 0, fragment: isFragment ? { offset: 0, hasMore: true } : undefined }
       const quote = (ends: Ends, more = {}): Uint8Array => {
@@ -136,10 +136,10 @@ test('types, codes, MTUs and pointers of ICMP errors', t => {
   }
 })
 
-test('damaged packets are refused, or translated within their bounds and with valid outer checksums', t => {
+test('damaged packets are refused, or translated within their bounds and with valid outer checksums', async t => {
   const anyDamage = fc.array(fc.tuple(fc.nat(80), fc.oneof(fc.nat(255), fc.constantFrom(0, 6, 17, 43, 44, 60))), { maxLength: 4 })
   let translated = 0
-  fc.assert(fc.property(fc.nat(3), fc.boolean(), anyDamage, fc.nat(200), (headers, isFragment, damage, length) => {
+  await fc.assert(fc.property(fc.nat(3), fc.boolean(), anyDamage, fc.nat(200), (headers, isFragment, damage, length) => {
     const damaged = (packet: Uint8Array): Uint8Array => {
       for (const [at, value] of damage) packet[at] = value
       return packet.slice(0, length)

@@ -15,7 +15,7 @@ import { adaptSources, LAUNCHED } from './sources.ts'
 const EXTERNAL = ['koffi', 'pino-pretty']
 /** Node prints the line of an uncaught exception, and source-lines.ts limits the columns. */
 const LINE_LENGTH = 200
-const COMMON = { bundle: true, platform: 'node', target: 'node24', logLevel: 'silent' } satisfies BuildOptions
+const COMMON = { bundle: true, platform: 'node', target: 'node26', logLevel: 'silent' } satisfies BuildOptions
 
 type SourceMap = Readonly<{ mappings: string; sources: readonly string[] }>
 

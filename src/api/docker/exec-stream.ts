@@ -1,11 +1,12 @@
 // Copies between the hijacked connection of an exec or an attach and its command.
-import type { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 import { systemClock } from '../../base/clock.ts'
 import { settlesWithin } from '../../base/promises.ts'
 import type { ExecSpec, RunningExec } from '../../daemon/runtime/tasks/exec.ts'
 import type { OutputName } from '../../daemon/runtime/tasks/views.ts'
 import { DetachKeys } from '../values/detach-keys.ts'
 import { Outflow } from '../outflow.ts'
+import type { Hijacked } from './route.ts'
 import { encodeOutput } from './streams.ts'
 
 /** Only a write shows whether a client has closed its connection or just its input. */
@@ -47,8 +48,7 @@ export class ExecStream {
    * disconnecting, so the command keeps running in both cases. Call this in the same turn of the event loop in which the
    * command starts.
    */
-  async serve({ isUpgraded, socket }: Readonly<{ socket: Socket; isUpgraded: boolean }>, running: Command,
-    ended: Promise<void>, signal: AbortSignal): Promise<void> {
+  async serve({ input, socket }: Hijacked, running: Command, ended: Promise<void>, signal: AbortSignal): Promise<void> {
     this.#outflow = new Outflow(socket)
     const gone = new Promise<void>(resolve => {
       if (signal.aborted || socket.destroyed) resolve()
@@ -56,7 +56,7 @@ export class ExecStream {
       socket.once('close', () => resolve())
     })
     const detached = Promise.withResolvers<void>()
-    const read = isUpgraded ? this.#readInput(socket, running, detached.resolve) : running.endInput()
+    const read = input === null ? running.endInput() : this.#readInput(input, running, detached.resolve)
     const stopProbing = systemClock.every(PROBE_MS, () => {
       if (socket.writable && socket.writableLength === 0) socket.write(NOTHING)
     })
@@ -69,11 +69,11 @@ export class ExecStream {
   }
 
   /** Reads until the client closes its input, even if the command no longer takes any. */
-  async #readInput(socket: Socket, running: Command, detach: () => void): Promise<void> {
+  async #readInput(input: Readable, running: Command, detach: () => void): Promise<void> {
     const { detachKeys, spec: { stdin, tty } } = this.#options
     const keys = tty ? new DetachKeys(detachKeys) : null
     try {
-      for await (const bytes of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      for await (const bytes of input.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         if (!stdin) continue
         const { isOver, passed } = keys?.read(bytes) ?? { isOver: false, passed: bytes }
         await running.input(passed)

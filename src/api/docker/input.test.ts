@@ -34,12 +34,12 @@ test('a repeated filter value is tested once', t => {
   t.deepEqual(parseFilters(queryOf({ label: ['a', 'b', 'a'] }), ['label']).get('label'), ['a', 'b'])
 })
 
-test('any input is accepted or refused as a usage error', t => {
+test('any input is accepted or refused as a usage error', async t => {
   const keys = fc.constantFrom('name', 'Name', 'ipam', 'Config', 'Options', 'Labels', '__proto__', 'constructor')
   const { value } = fc.letrec(tie => ({
     value: fc.oneof({ maxDepth: 4 }, fc.jsonValue({ maxDepth: 1 }), fc.array(tie('value')), fc.dictionary(keys, tie('value'))),
   }))
-  t.notThrows(() => fc.assert(fc.property(value, fc.stringMatching(/^\/v[\d.]*\/?.*$/), (json, path) => {
+  await t.notThrowsAsync(fc.assert(fc.property(value, fc.stringMatching(/^\/v[\d.]*\/?.*$/), (json, path) => {
     for (const parse of [() => parseFilters(queryOf(json), ['name']), () => networkSpecOf(json), () => splitVersion(path),
       () => parseFilters(new URLSearchParams({ filters: path }), [])]) {
       try {

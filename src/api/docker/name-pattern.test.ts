@@ -5,9 +5,9 @@ import { compileNamePattern } from './name-pattern.ts'
 
 const textOf = (...parts: string[]) => fc.array(fc.constantFrom(...parts), { maxLength: 8 }).map(all => all.join(''))
 
-test('a pattern is refused, or matches what a regular expression matches', t => {
+test('a pattern is refused, or matches what a regular expression matches', async t => {
   const patterns = textOf('a', 'b', '1', '.', '\\.', '\\d', '[ab]', '[^a]', '*', '+', '?', '^', '$', '|', '(', ')', '(a|b1)', '[', '\\')
-  fc.assert(fc.property(patterns, textOf('a', 'b', '1', '.'), (pattern, name) => {
+  await fc.assert(fc.property(patterns, textOf('a', 'b', '1', '.'), (pattern, name) => {
     try {
       return compileNamePattern(pattern)(name) === new RegExp(pattern).test(name)
     } catch (error) {

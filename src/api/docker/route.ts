@@ -1,10 +1,14 @@
 // What a route of the Docker Engine API declares, and what its handler receives.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 import type { Log } from '../../base/log.ts'
 import type { Control } from '../../daemon/control.ts'
 
 export type Access = 'full' | 'read-only'
+
+/** The socket must only be written to. */
+export type Hijacked = Readonly<{ socket: Socket; input: Readable | null }>
 
 export type Context = Readonly<{
   control: Control
@@ -23,9 +27,9 @@ export type Context = Readonly<{
   stream(contentType: string): ServerResponse
   /**
    * Takes over the connection, which is closed when the handler returns. The status is 101 if the client sent an
-   * Upgrade header. Otherwise it is 200, and the socket must only be written to.
+   * Upgrade header. Otherwise it is 200, and there is no input.
    */
-  hijack(contentType: string): { socket: Socket; isUpgraded: boolean }
+  hijack(contentType: string): Hijacked
 }>
 
 export type Route = Readonly<{

@@ -1,10 +1,10 @@
 // Serves one request of the Docker Engine API: version, route, access, body, handler and response.
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import { Readable } from 'node:stream'
+import type { ServerResponse } from 'node:http'
 import { ConflictError, NotManagerError, UsageError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Control } from '../../daemon/control.ts'
-import { BODY_OCTETS_MAX, type Exchange, OversizeError, readJson } from '../http/http.ts'
+import { type Exchange, readJson } from '../http/http.ts'
+import { inputAfter } from '../http/upgrade.ts'
 import { conceal } from './conceal.ts'
 import { DockerError, sendError, sendJson, statusOf } from './errors.ts'
 import type { Access, Context, Route } from './route.ts'
@@ -18,15 +18,13 @@ export type Served = Readonly<{
   /** Called when a request needs more access. @returns how to grant it */
   onRefused?: ((request: string) => string) | undefined
 }>
-/** `isUpgrade`: Node has stopped parsing the connection after the headers. */
-type DockerExchange = Exchange & Readonly<{ isUpgrade: boolean }>
 
 const PATTERNS = ROUTES.map(route => ({
   route, pattern: new RegExp(`^${route.path.replaceAll(/:(\w+)/g, '(?<$1>[^/]+)').replaceAll(/\*(\w+)/g, '(?<$1>.+)')}/?$`),
 }))
 
 /** Never rejects. */
-export async function serveRequest(served: Served, exchange: DockerExchange): Promise<void> {
+export async function serveRequest(served: Served, exchange: Exchange): Promise<void> {
   const { request, response, signal } = exchange
   response.setHeader('Api-Version', API_VERSION).setHeader('Ostype', 'linux').setHeader('Docker-Experimental', 'false')
   try {
@@ -41,8 +39,8 @@ export async function serveRequest(served: Served, exchange: DockerExchange): Pr
   }
 }
 
-async function dispatch(served: Served, exchange: DockerExchange): Promise<void> {
-  const { request, response, signal, isUpgrade } = exchange
+async function dispatch(served: Served, exchange: Exchange): Promise<void> {
+  const { request, response, signal } = exchange
   const { method = 'GET', socket, url = '/' } = request
   const [fullPath = ''] = url.split('?', 1)
   const { apiMinor, path } = splitVersion(fullPath)
@@ -59,7 +57,7 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   const { route, params } = found
   // Routes that only read have no body, so a client with read-only access cannot make the daemon buffer one.
   const hasBody = method === 'POST' && route.rawBody !== true && !route.reads
-  const body = hasBody ? await readJson(isUpgrade ? bodyOfUpgrade(request) : request, undefined, route.reviver) : {}
+  const body = hasBody ? await readJson(request, undefined, route.reviver) : {}
   if (route.manager !== undefined) served.control.cluster.checkManager(route.manager)
   if (route.slow === true) socket.setTimeout(0)
   let isHijacked = false
@@ -70,9 +68,10 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
     hijack: contentType => {
       isHijacked = true
       socket.setTimeout(0)
-      const status = isUpgrade ? '101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp' : '200 OK\r\nConnection: close'
+      const input = inputAfter(request)
+      const status = input ? '101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp' : '200 OK\r\nConnection: close'
       socket.write(`HTTP/1.1 ${status}\r\nContent-Type: ${contentType}\r\nApi-Version: ${API_VERSION}\r\n\r\n`)
-      return { socket, isUpgraded: isUpgrade }
+      return { socket, input }
     },
   }
   try {
@@ -109,21 +108,4 @@ function startStream(response: ServerResponse, contentType: string): ServerRespo
   response.req.socket.setTimeout(0)
   response.writeHead(200, { 'Content-Type': contentType }).flushHeaders()
   return response
-}
-
-/** The body of an upgrade request is still in the socket, followed by the input of the stream. */
-function bodyOfUpgrade({ headers, socket }: IncomingMessage): Readable {
-  if (headers['transfer-encoding'] !== undefined) throw new UsageError('an upgrade request requires Content-Length')
-  let leftBytes = Number(headers['content-length'] ?? 0)
-  if (leftBytes > BODY_OCTETS_MAX) throw new OversizeError(`request body exceeds ${BODY_OCTETS_MAX} bytes`)
-  async function* parts(): AsyncGenerator<Buffer> {
-    if (leftBytes === 0) return
-    for await (const part of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-      if (part.length > leftBytes) socket.unshift(part.subarray(leftBytes))
-      yield part.subarray(0, leftBytes)
-      leftBytes -= part.length
-      if (leftBytes <= 0) return
-    }
-  }
-  return Readable.from(parts())
 }

@@ -3,9 +3,10 @@ import { setMaxListeners } from 'node:events'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { createServer, ServerResponse as Response } from '../node-http.ts'
+import { createServer } from '../node-http.ts'
 import { close, listen, refuseIfAnswered } from '../http/listener.ts'
 import { limitBodyTime } from '../http/streams.ts'
+import { serveUpgrades } from '../http/upgrade.ts'
 import type { Served } from './router.ts'
 
 /** Per socket. Each `logs --follow`, `events` and `exec` holds one. */
@@ -35,8 +36,8 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
   const stopping = new AbortController()
   setMaxListeners(0, stopping.signal)
   let turn = Promise.resolve()
-  const exchange = async (request: IncomingMessage, response: ServerResponse, isUpgrade: boolean): Promise<void> => {
-    if (!isUpgrade) limitBodyTime(request, response)
+  const exchange = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    limitBodyTime(request, response)
     const gone = new AbortController()
     const onStop = () => gone.abort(stopping.signal.reason)
     if (stopping.signal.aborted) onStop()
@@ -46,7 +47,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
       // One request starts per iteration of the event loop, so a busy client cannot delay gossip or other clients.
       await (turn = turn.then(() => nextTurn()))
       const { serveRequest } = await import('./router.ts')
-      await serveRequest({ control, access, log, onRefused }, { request, response, signal: gone.signal, isUpgrade })
+      await serveRequest({ control, access, log, onRefused }, { request, response, signal: gone.signal })
     } catch (error) {
       log.error({ err: error }, 'failed to load the Docker API')
       response.destroy()
@@ -55,21 +56,13 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
     }
   }
   const server = createServer({ connectionsCheckingInterval: CHECK_INTERVAL_MS },
-    inOrder((request, response) => void exchange(request, response, false)))
-  // The HTTP server no longer times out or closes these.
+    inOrder((request, response) => void exchange(request, response)))
+  // The HTTP server no longer closes these.
   const upgraded = new Set<Socket>()
-  server.on('upgrade', (request, socket: Socket, head) => {
-    // Node does not hold back an upgrade until earlier responses are sent, and assignSocket() would throw.
-    if (pending.get(socket)) return void socket.destroy()
-    upgraded.add(socket)
-    socket.on('error', () => {}).on('timeout', () => socket.destroy()).on('close', () => upgraded.delete(socket))
-    if (head.length > 0) socket.unshift(head)
-    const response = new Response(request)
-    response.shouldKeepAlive = false
-    response.assignSocket(socket)
-    response.on('finish', () => socket.destroySoon())
-    socket.on('drain', () => response.emit('drain'))
-    void exchange(request, response, true)
+  serveUpgrades(server, (request, response) => {
+    const { socket } = request
+    upgraded.add(socket.on('close', () => upgraded.delete(socket)))
+    void exchange(request, response)
   })
   await listen(server, socketPath, connectionsMax, log, fd)
   server.requestTimeout = 0 // it would end uploads; limitBodyTime() applies the limit to other requests

@@ -85,8 +85,8 @@ function readByClient(spec: ServiceSpec, insertDefaults = false) {
   return body
 }
 
-test('a client that changes nothing, a label or the replicas changes nothing else', t => {
-  fc.assert(fc.property(requests, fc.boolean(), (request, insertDefaults) => {
+test('a client that changes nothing, a label or the replicas changes nothing else', async t => {
+  await fc.assert(fc.property(requests, fc.boolean(), (request, insertDefaults) => {
     const before = plan(request)
     const body = readByClient(before, insertDefaults)
     t.deepEqual(submit(before, body), before)
@@ -95,8 +95,8 @@ test('a client that changes nothing, a label or the replicas changes nothing els
   }), RUNS)
 })
 
-test('deploying the same Docker spec again changes nothing', t => {
-  fc.assert(fc.property(requests.filter(({ image, health }) => image !== undefined && health?.tcpPort == null), request => {
+test('deploying the same Docker spec again changes nothing', async t => {
+  await fc.assert(fc.property(requests.filter(({ image, health }) => image !== undefined && health?.tcpPort == null), request => {
     const body = readByClient(plan({ ...request, ports: request.ports.filter(({ hostIp }) => hostIp === undefined) }))
     for (const port of body.EndpointSpec.Ports ?? []) if (port.PublishedPort >= 30_000) delete port.PublishedPort
     const created = plan(parseServiceSpec(body).input)
@@ -135,8 +135,8 @@ test('a port keeps its Family until a client sets another', t => {
   t.throws(() => withPort({ Family: 'ipv5' }), { message: /family/i })
 })
 
-test('a field that the client removes returns to its default', t => {
-  fc.assert(fc.property(requests.filter(({ image, health }) => image === 'web:1' && health?.tcpPort == null
+test('a field that the client removes returns to its default', async t => {
+  await fc.assert(fc.property(requests.filter(({ image, health }) => image === 'web:1' && health?.tcpPort == null
     && health?.startPeriodMs !== 0), request => {
     const { task } = submit(plan(request), { TaskTemplate: { ContainerSpec: { Image: `web:1@${DIGEST}` } } })
     t.deepEqual({ ...task, force: 0, restart: null, identity: null }, { ...plan(checkedInput({ image: 'web:1' })).task, restart: null, identity: null })

@@ -52,11 +52,11 @@ test("Go's zero values cause no warning, and warnings are limited", t => {
   t.is(parseServiceSpec(specWith('UpdateConfig', many)).warnings.length, WARNINGS_MAX + 1)
 })
 
-test('any JSON in any field gives a request or a usage error', t => {
+test('any JSON in any field gives a request or a usage error', async t => {
   const paths = [...REFUSED, ...IGNORED].map(([path]) => path).concat('Labels', 'UpdateConfig.MaxFailureRatio',
     'Mode.Replicated.Replicas', `${CONTAINER}.Mounts.0.TmpfsOptions.Options`, `${CONTAINER}.Ulimits.0.Soft`)
     .flatMap(path => path.split('.').map((_, n, keys) => keys.slice(0, n + 1).join('.')))
-  fc.assert(fc.property(fc.constantFrom(...paths), fc.jsonValue({ maxDepth: 2 }), (path, value) => {
+  await fc.assert(fc.property(fc.constantFrom(...paths), fc.jsonValue({ maxDepth: 2 }), (path, value) => {
     try {
       parseServiceSpec(specWith(path, value))
     } catch (error) {

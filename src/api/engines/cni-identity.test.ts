@@ -50,9 +50,9 @@ test('many annotations do not displace the name', t => {
   t.is(labels['io.kubernetes.pod.name'], 'web')
 })
 
-test('the daemon accepts the name and labels of any pod', t => {
+test('the daemon accepts the name and labels of any pod', async t => {
   const text = fc.oneof(fc.string({ maxLength: 300, size: 'max' }), fc.string({ unit: 'binary' }))
-  t.notThrows(() => fc.assert(fc.property(text, text, fc.jsonValue(), (pod, namespace, json) => {
+  await t.notThrowsAsync(fc.assert(fc.property(text, text, fc.jsonValue(), (pod, namespace, json) => {
     const { labels, name } = identity({ K8S_POD_NAME: pod, K8S_POD_NAMESPACE: namespace },
       { args: { cni: { labels: json } }, runtimeConfig: { [ANNOTATIONS]: json } })
     nameSchema.parse(name)

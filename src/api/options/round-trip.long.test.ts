@@ -6,7 +6,7 @@ test('random specifications have the same effect in every format, and deploying 
   t.timeout(600_000)
   const { check } = await roundTripLab(t)
   const numRuns = Number(process.env['FUZZ_INPUTS'] ?? 25)
-  await fc.assert(fc.asyncProperty(randomSpecs, spec => check(spec)), { numRuns, examples: [[fullSpec]],
-    endOnFailure: true, includeErrorInReport: true })
+  await fc.assert(fc.property(randomSpecs, spec => check(spec)), { numRuns, examples: [[fullSpec]],
+    endOnFailure: true })
   t.pass()
 })

@@ -28,8 +28,7 @@ test('each entry has samples, and a codec for each of its formats', t => {
 
 test('a specification has the same effect in every format, and deploying it again replaces no task', async t => {
   const { check, client, restart } = await roundTripLab(t)
-  await fc.assert(fc.asyncProperty(randomSpecs, spec => check(spec, ['docker'])), { numRuns: 1, endOnFailure: true,
-    includeErrorInReport: true })
+  await fc.assert(fc.property(randomSpecs, spec => check(spec, ['docker'])), { numRuns: 1, endOnFailure: true })
   await check(fullSpec, ['config'])
   const before = await client.service('s_web')
   await restart()

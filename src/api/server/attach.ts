@@ -5,6 +5,7 @@ import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../../daem
 import { ATTACH_PROTOCOL, FRAME, type Frame, FrameReader, framesOf, windowIn } from '../attach-frames.ts'
 import { Outflow } from '../outflow.ts'
 import type { Exchange } from '../http/http.ts'
+import { inputAfter } from '../http/upgrade.ts'
 
 /** How long a client may take to read the remaining output after its task has exited. */
 export const CLIENT_REST_MS = 3_600_000
@@ -14,7 +15,8 @@ const STOP_MS = 500
 /** @throws the daemon's error, before the connection is upgraded */
 export async function attach(join: (client: AttachedClient) => TaskStdio, { request, signal }: Exchange,
 ): Promise<void> {
-  if (request.headers.upgrade !== ATTACH_PROTOCOL) {
+  const input = inputAfter(request)
+  if (input === null || request.headers.upgrade !== ATTACH_PROTOCOL) {
     throw new UsageError(`attach requires the headers "connection: upgrade" and "upgrade: ${ATTACH_PROTOCOL}"`)
   }
   const { socket } = request
@@ -25,7 +27,7 @@ export async function attach(join: (client: AttachedClient) => TaskStdio, { requ
   try {
     client.begin()
     const reader = new FrameReader()
-    for await (const octets of socket as AsyncIterable<Buffer>) {
+    for await (const octets of input as AsyncIterable<Buffer>) {
       for (const frame of reader.read(octets)) await act(stdio, frame)
     }
   } catch {

@@ -1,10 +1,10 @@
 // The API of the daemon: HTTP with JSON over a Unix socket, bounded in time, size and number.
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import { type Socket } from 'node:net'
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Log } from '../../base/log.ts'
 import { close, listen, refuseIfAnswered } from '../http/listener.ts'
-import { createServer, ServerResponse as Response } from '../node-http.ts'
+import { createServer } from '../node-http.ts'
 import { answerError } from '../http/http.ts'
+import { serveUpgrades } from '../http/upgrade.ts'
 import { type Handlers, makeRouter, type Router } from './router.ts'
 
 /** Each `logs --follow`, `wait` and foreground `run` holds one or two connections. */
@@ -23,18 +23,9 @@ export async function startServer(options: ServerOptions): Promise<{ close(): Pr
   await refuseIfAnswered(socketPath)
   const stopping = new AbortController()
   const router = makeRouter(handlers)
-  const server = createServer({ connectionsCheckingInterval: CHECK_INTERVAL_MS }, (req, res) => {
-    void exchange(router, req, res, stopping.signal, log)
-  })
-  // A connection that is to become something else comes without an answer that could be written to.
-  server.on('upgrade', (request, socket: Socket) => {
-    const response = new Response(request)
-    response.shouldKeepAlive = false
-    response.assignSocket(socket)
-    response.on('finish', () => socket.end())
-    socket.on('error', () => {})
-    void exchange(router, request, response, stopping.signal, log)
-  })
+  const serve: RequestListener = (request, response) => void exchange(router, request, response, stopping.signal, log)
+  const server = createServer({ connectionsCheckingInterval: CHECK_INTERVAL_MS }, serve)
+  serveUpgrades(server, serve)
   await listen(server, socketPath, CONNECTIONS_MAX, log)
   server.requestTimeout = 0 // it would end uploads; the router applies the limit to other routes
   return { close: () => close(server, stopping) }

@@ -25,11 +25,11 @@ test('a section without a change stays the same map', t => {
   t.is(after.nodes, before.nodes)
 })
 
-test('sent as JSON, changes lead from any view to any other', t => {
+test('sent as JSON, changes lead from any view to any other', async t => {
   const word = fc.oneof(fc.constantFrom('__proto__', 'constructor', '', 'node1'), fc.string({ maxLength: 3 }))
   const any = fc.array(fc.tuple(word, fc.boolean())).map((names): View => ({ ...emptyView(),
     nodes: new Map(names.map(([name, isReady]) => [name, { ...node, isReady }])) }))
-  fc.assert(fc.property(any, any, (before, after) => {
+  await fc.assert(fc.property(any, any, (before, after) => {
     const changes = JSON.parse(JSON.stringify(changesBetween(before, after) ?? {})) as Changes
     t.deepEqual(new Map([...withChanges(before, changes).nodes].sort()), new Map([...after.nodes].sort()))
   }))

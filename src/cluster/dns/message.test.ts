@@ -112,8 +112,8 @@ test('the outside is asked with another id, and without the options of the asker
   t.like(packet.additionals![0], { type: 'OPT', udpPayloadSize: 1232, flag_do: true, options: [] })
 })
 
-test('no octets make it throw', t => {
-  fc.assert(fc.property(damagedQueries(), octets => {
+test('no octets make it throw', async t => {
+  await fc.assert(fc.property(damagedQueries(), octets => {
     const reading = readQuery(octets)
     if (reading.kind !== 'query') return true
     return dnsPacket.decode(writeReply(reading.query, 'NOERROR', addresses(3), 512)).id

@@ -96,9 +96,9 @@ test('what does not fit is told to be asked for over TCP', t => {
   t.is(dnsPacket.decode(replyFor(query, reply, 0, 65_535)).answers!.length, 40)
 })
 
-test('no octets make the reader throw', t => {
+test('no octets make the reader throw', async t => {
   const valid = [replyOf({ answers: [A, A] }), replyOf({ authorities: [SOA] }, NXDOMAIN)]
-  fc.assert(fc.property(fc.constantFrom(...valid),
+  await fc.assert(fc.property(fc.constantFrom(...valid),
     fc.array(fc.tuple(fc.nat(120), fc.nat(255)), { maxLength: 5 }), fc.nat(140),
     (octets, changes, cut) => {
       const copy = Buffer.from(octets.subarray(0, cut > 100 ? octets.length : cut))

@@ -111,10 +111,10 @@ test('after a split of days both sides open what the other seals once they have 
   t.true(seeds(atB).includes(sealing(a)), 'also what was sealed before')
 })
 
-test('the order in which rings are met does not matter', t => {
+test('the order in which rings are met does not matter', async t => {
   const rings = fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 6 })
     .map(added => added.reduce((ring, seed) => next(ring, seed), first))
-  fc.assert(fc.property(fc.array(rings, { minLength: 2, maxLength: 5 }), all => {
+  await fc.assert(fc.property(fc.array(rings, { minLength: 2, maxLength: 5 }), all => {
     const meet = (order: KeyRing[]): string => noticeOf(order.reduce(adopt)).digest
     const again = adopt(all[0]!, all[1]!)
     return meet(all) === meet([...all].reverse())

@@ -18,10 +18,10 @@ test('a token has the form that Swarm tokens have', t => {
   t.deepEqual(parseToken(` ${token}\n`), { authorityDigest, secret })
 })
 
-test('octets of any value come back from base 36', t => {
+test('octets of any value come back from base 36', async t => {
   t.is(base36Digits(16), 25)
   t.is(base36Digits(32), 50)
-  fc.assert(fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), octets => {
+  await fc.assert(fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), octets => {
     const text = formatBase36(octets)
     return text.length === 25 && Buffer.compare(tryBase36(text, 16)!, octets) === 0
   }))
@@ -58,8 +58,8 @@ for (const [name, token, message] of refusals) {
   })
 }
 
-test('any text is a token or a usage error', t => {
-  fc.assert(fc.property(fc.oneof(fc.string(), fc.string().map(text => TOKEN + text)), text => {
+test('any text is a token or a usage error', async t => {
+  await fc.assert(fc.property(fc.oneof(fc.string(), fc.string().map(text => TOKEN + text)), text => {
     try {
       parseToken(text)
       return text.trim() === TOKEN

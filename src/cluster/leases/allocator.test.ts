@@ -249,7 +249,7 @@ test('the allocator is a manager that is here', t => {
   t.is(allocatorOf('net', [nodes[2]!]), null)
 })
 
-test('whatever the rows say, no address is given twice, and one step is enough', t => {
+test('whatever the rows say, no address is given twice, and one step is enough', async t => {
   const key = fc.constantFrom(...'abcdefghij')
   const host = fc.integer({ min: 0, max: 9 })
   const any = fc.record({
@@ -258,7 +258,7 @@ test('whatever the rows say, no address is given twice, and one step is enough',
       freed: fc.boolean(), age: fc.integer({ min: 0, max: 100 }) }), { selector: one => one.key }),
     inUse: fc.array(fc.record({ host, node: fc.constantFrom('n1', 'n2') }), { maxLength: 3 }),
   })
-  fc.assert(fc.property(any, ({ inUse, leases, split, wants }) => {
+  await fc.assert(fc.property(any, ({ inUse, leases, split, wants }) => {
     const share = split ? (address: IpAddress): boolean => address.value % 2n === 0n : null
     let rows = leases.map(({ age, freed, host, key, turn }) =>
       lease(key, `10.0.1.${host}`, { turn, freed }, NOW_MS - age * 1000))

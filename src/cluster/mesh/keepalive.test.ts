@@ -297,9 +297,9 @@ test('a replay window takes each number once, in any order, not from too long ag
   t.true(window.accept(2, 0), 'a new boot begins anew')
 })
 
-test('a replay window agrees with a set of all that came', t => {
+test('a replay window agrees with a set of all that came', async t => {
   const numbers = fc.array(fc.integer({ min: 0, max: 4000 }), { maxLength: 300 })
-  t.notThrows(() => fc.assert(fc.property(numbers, came => {
+  await t.notThrowsAsync(fc.assert(fc.property(numbers, came => {
     const window = new ReplayWindow()
     const seen = new Set<number>()
     let highest = -1
@@ -327,8 +327,8 @@ test('messages come back as they were', t => {
     { kind: 'doubts', epoch: 1, counter: 2, names: names.slice(0, DOUBTS_MAX) })
 })
 
-test('any octets are a message or none, and nothing is thrown', t => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), fc.constantFrom(0, 1, 2, 3),
+test('any octets are a message or none, and nothing is thrown', async t => {
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), fc.constantFrom(0, 1, 2, 3),
     (octets, kind) => {
       decodeKeepAlive(octets)
       decodeKeepAlive(Uint8Array.of(KEEP_ALIVE, kind, ...octets))

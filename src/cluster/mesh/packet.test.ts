@@ -122,7 +122,7 @@ test('a pack is sent only when it is smaller', t => {
   t.is(hexOf(sealPacket([long], { ...clear, compress: true })), hexOf(encodeCompressed(long)))
 })
 
-test('whatever is sealed is opened, and is no longer than was promised', t => {
+test('whatever is sealed is opened, and is no longer than was promised', async t => {
   const anyTerms = fc.record({
     label: fc.oneof(fc.constant(''), fc.string({ unit: 'grapheme', maxLength: 20 })),
     key: fc.constantFrom(null, ...KEYS),
@@ -132,7 +132,7 @@ test('whatever is sealed is opened, and is no longer than was promised', t => {
     random: fc.constant((octets: number) => randomBytes(octets)),
   })
   const anyMessages = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 40 })
-  fc.assert(fc.property(anyTerms, anyMessages, (terms, users) => {
+  await fc.assert(fc.property(anyTerms, anyMessages, (terms, users) => {
     const messages = users.map(octets => (
       { type: 'user' as const, octets: new Uint8Array(octets) }))
     const parts = messages.map(encodeMessage)

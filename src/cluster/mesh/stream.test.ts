@@ -67,9 +67,9 @@ const anyTerms = fc.record({
   random: fc.constant((octets: number) => randomBytes(octets)),
 })
 
-test('whatever is sealed is read, in whatever pieces it comes', t => {
+test('whatever is sealed is read, in whatever pieces it comes', async t => {
   const pieces = fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 1, maxLength: 20 })
-  fc.assert(fc.property(anyTerms, fc.constantFrom(...messages), pieces, (terms, message, sizes) => {
+  await fc.assert(fc.property(anyTerms, fc.constantFrom(...messages), pieces, (terms, message, sizes) => {
     const stream = Buffer.from(sealStream(message, terms))
     const reader = read({ ...terms, keys: terms.key === null ? [] : [OTHER, terms.key] })
     let at = 0

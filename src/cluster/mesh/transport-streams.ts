@@ -131,7 +131,7 @@ export class NodeStreams {
     socket.on('close', () => this.#release(id, socket))
     const stopWatching = this.#watch(socket, this.#options.streamTimeoutMs ?? STREAM_TIMEOUT_MS,
       () => { this.#counters.streamsTimedOut += 1 })
-    whenWhole(from.host, () => socket.once('data', first => {
+    whenWhole(from.host, () => socket.once('data', (first: Buffer) => {
       this.#connections.settle(socket)
       if (first[0] !== TLS_HANDSHAKE) {
         const reader = this.#bounded(socket, handlers.reader('caller'))
@@ -221,7 +221,7 @@ export class NodeStreams {
       isDone = true
       done(read)
     }
-    socket.on('data', octets => { if (!isDone) finish(reader.push(octets)) })
+    socket.on('data', (octets: Buffer) => { if (!isDone) finish(reader.push(octets)) })
     socket.on('end', () => finish(reader.end()))
     if (first !== undefined) finish(reader.push(first))
   }

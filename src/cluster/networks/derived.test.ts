@@ -24,8 +24,8 @@ test('what is taken is passed over, and told', t => {
   t.throws(() => deriveSubnet('web', [takenByRoute('10.0.0.0/8', 'eth0')]), { code: 'TM_LIMIT' })
 })
 
-test('every VNI and subnet is one that can be used', t => {
-  fc.assert(fc.property(fc.string(), name => {
+test('every VNI and subnet is one that can be used', async t => {
+  await fc.assert(fc.property(fc.string(), name => {
     const vni = deriveVni(name, () => false)
     t.true(vni > VNI_INGRESS && vni <= VNI_MAX)
     const cidr = parsePrefix(deriveSubnet(name, []).subnet)
@@ -47,23 +47,23 @@ test('of two networks with one VNI the older keeps it, in whatever order they ar
   t.is(settled[1]!.vni, deriveVni('b', vni => vni === 5000))
 })
 
-test('a network names the oldest one that it overlaps', t => {
+test('a network names the oldest one that it overlaps', async t => {
   const subnet = fc.tuple(fc.nat(15), fc.integer({ min: 20, max: 24 })).map(([n, bits]) => `10.0.${n}.0/${bits}`)
-  fc.assert(fc.property(fc.array(subnet, { maxLength: 9 }), subnets => {
+  await fc.assert(fc.property(fc.array(subnet, { maxLength: 9 }), subnets => {
     const claims = subnets.map((cidr, n) => claim(`n${n}`, 5000 + n, cidr, `2026-01-0${n + 1}T00:00:00Z`))
     t.deepEqual(settleNetworks(claims).map(({ overlaps }) => overlaps), claims.map((own, n) =>
       claims.slice(0, n).find(other => parsePrefix(other.subnet).overlaps(parsePrefix(own.subnet)))?.name ?? null))
   }))
 })
 
-test('settled VNIs are different and do not depend on the order', t => {
+test('settled VNIs are different and do not depend on the order', async t => {
   const claims = fc.array(fc.record({
     id: fc.string({ minLength: 1 }), name: fc.string({ minLength: 1 }),
     vni: fc.integer({ min: 4097, max: 4105 }),
     subnet: fc.constantFrom('10.0.1.0/24', '10.0.2.0/24'),
     createdAt: fc.constantFrom('2026-01-01', '2026-01-02'),
   }), { maxLength: 30 })
-  fc.assert(fc.property(claims, list => {
+  await fc.assert(fc.property(claims, list => {
     const one = list.filter((claim, n) => list.findIndex(other => other.id === claim.id) === n)
     const settled = settleNetworks(one)
     t.is(new Set(settled.map(({ vni }) => vni)).size, one.length)

@@ -151,13 +151,13 @@ class Model {
   }
 }
 
-test('whatever happens, the pool does what the rules say', t => {
+test('whatever happens, the pool does what the rules say', async t => {
   const step = fc.record<Step>({
     kind: fc.constantFrom('allocate', 'allocate', 'claim', 'release', 'restart'),
     host: fc.integer({ min: -1, max: 8 }),
     afterMs: fc.constantFrom(0, 0, 0, 1000, REST_MS / 2, REST_MS),
   })
-  fc.assert(fc.property(fc.array(step, { maxLength: 100, size: 'large' }), steps => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 100, size: 'large' }), steps => {
     const model = new Model()
     let tested = new AddressPool(SUBNET, at(model.gateway))
     let nowMs = 1

@@ -79,11 +79,11 @@ test('a subnet beside what is taken is accepted', t => {
   t.notThrows(() => checkSubnet('10.0.3.0/24', [takenByRoute('10.0.2.0/24', 'eth0')]))
 })
 
-test('the lowest free one is chosen, and what was skipped is taken', t => {
+test('the lowest free one is chosen, and what was skipped is taken', async t => {
   const [second, third] = [fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 255 })]
   const other = fc.tuple(second, third, fc.integer({ min: 12, max: 32 }))
     .map(([b, c, prefix]): Taken => takenByNetwork(`10.${b}.${c}.9/${prefix}`, 'other'))
-  fc.assert(fc.property(fc.array(other, { maxLength: 40 }), taken => {
+  await fc.assert(fc.property(fc.array(other, { maxLength: 40 }), taken => {
     const isTaken = (subnet: string): boolean =>
       taken.some(one => parsePrefix(one.cidr).overlaps(parsePrefix(subnet)))
     const { subnet, skipped } = chooseSubnet(taken)

@@ -38,7 +38,7 @@ test('an invalid selector is refused with its cause', t => {
   t.throws(() => parseTarget('cidr=10.0.0.0/8'), { message: /only a peer can be a CIDR/ })
 })
 
-test('any text is refused, or parsed to a value that survives being printed', t => {
+test('any text is refused, or parsed to a value that survives being printed', async t => {
   const words = fc.constantFrom('service=', 'stack=', 'label=', 'cidr=', 'except=', ',', '"', '*', 'a', '=', ' ', '10.0.0.0', '::',
     '/8', '/0', '80', '-', '/udp', 'any')
   const check = <T>(text: string, parse: (text: string) => T | null, print: (value: T) => string): void => {
@@ -50,7 +50,7 @@ test('any text is refused, or parsed to a value that survives being printed', t 
     }
     if (value !== null) t.deepEqual(parse(print(value)), value, text)
   }
-  for (const parts of fc.sample(fc.array(words, { maxLength: 6 }), 3000)) {
+  for (const parts of await fc.sample(fc.array(words, { maxLength: 6 }), 3000)) {
     check(parts.join(''), parsePeer, peerText)
     check(parts.join(''), parsePort, portText)
   }

@@ -18,9 +18,9 @@ const task = fc.record({
   pod: fc.constantFrom(undefined, { namespace: 'a' }, { namespace: 'b' }),
 })
 
-test('after any changes, the candidates include each current policy that selects the task, and no earlier one', t => {
+test('after any changes, the candidates include each current policy that selects the task, and no earlier one', async t => {
   const changes = fc.array(fc.tuple(fc.nat(4), fc.option(policy, { nil: undefined })))
-  fc.assert(fc.property(changes, task, (all, identity) => {
+  await fc.assert(fc.property(changes, task, (all, identity) => {
     const [index, current] = [new TargetIndex(), []]
     for (const [key, after] of all) {
       index.replace(current[key], after)

@@ -49,10 +49,10 @@ test('no error quotes an environment value or another config', t => {
   }
 })
 
-test('any template is rendered or refused', t => {
+test('any template is rendered or refused', async t => {
   const word = fc.constantFrom('{{', '}}', '{{', '}}', '{{end}}', '{{else}}', '{{if ', '{{range ', ' ', '-', '(', ')', '|', '"key"',
     ' secret ', ' slice ', ' join ', ' eq ', ' index ', ' len ', '.', '.Service.Labels', '$a', ':=', '=', '1', 'nil', '\n')
-  fc.assert(fc.property(fc.array(word, { maxLength: 12 }), words => {
+  await fc.assert(fc.property(fc.array(word, { maxLength: 12 }), words => {
     try {
       rendered(`{{${words.join('')}}}`)
     } catch (error) {

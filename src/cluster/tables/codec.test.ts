@@ -40,8 +40,8 @@ function itemOf(body: Uint8Array): Item {
   return read(encodeMessage(HEADER, body)).items[0]!
 }
 
-test('rows get through, in as few messages as they need', t => {
-  fc.assert(fc.property(fc.array(row, { maxLength: 60 }), fc.boolean(), (rows, isReliable) => {
+test('rows get through, in as few messages as they need', async t => {
+  await fc.assert(fc.property(fc.array(row, { maxLength: 60 }), fc.boolean(), (rows, isReliable) => {
     const bodies = new Bodies(true, isReliable)
     for (const one of rows) bodies.add(one.table, encodeRow(one, 5000))
     const found: Row[] = []
@@ -162,9 +162,9 @@ test('numbers and texts of all sizes', t => {
 
 const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 
-test(`messages with anything inside are read in bounds (FUZZ_SEED=${SEED})`, t => {
+test(`messages with anything inside are read in bounds (FUZZ_SEED=${SEED})`, async t => {
   const random = makeRandom(SEED)
-  const samples = fc.sample(row, { numRuns: 50, seed: SEED })
+  const samples = await fc.sample(row, { numRuns: 50, seed: SEED })
   const bodies = new Bodies(true)
   for (const one of samples) bodies.add(one.table, encodeRow(one, 1000))
   const sums = makeSums().counts.fill(1)

@@ -28,13 +28,13 @@ test('what comes after an observed stamp is later', t => {
   t.deepEqual(clock.next(1002), { ms: 5000, counter: 11 })
 })
 
-test('whatever the wall clock does, and whatever is seen, time only grows', t => {
+test('whatever the wall clock does, and whatever is seen, time only grows', async t => {
   const step = fc.oneof(
     fc.record({ wallMs: fc.oneof(fc.integer({ min: -10, max: 10 }), fc.double()) }),
     fc.record({ ms: fc.integer({ min: 0, max: 20 }), counter: fc.integer({ min: 0, max: 65535 }) }),
     fc.constant('restart' as const),
   )
-  fc.assert(fc.property(fc.array(step, { maxLength: 50 }), steps => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 50 }), steps => {
     let clock = new HybridClock()
     let last: HlcTime = { ms: -1, counter: 0 }
     for (const one of steps) {

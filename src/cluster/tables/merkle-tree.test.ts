@@ -68,12 +68,12 @@ test('a stretch is the sum of its parts at every depth', t => {
 
 type Step = { kind: 'put' | 'delete' | 'fade' | 'back'; key: number; ms: number }
 
-test('whatever happens to rows, the sums stay right', t => {
+test('whatever happens to rows, the sums stay right', async t => {
   const step = fc.record<Step>({
     kind: fc.constantFrom('put', 'put', 'put', 'delete', 'fade', 'back'),
     key: fc.integer({ min: 0, max: 150 }), ms: fc.integer({ min: 0, max: 1000 }),
   })
-  fc.assert(fc.property(fc.array(step, { maxLength: 400, size: 'max' }), steps => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 400, size: 'max' }), steps => {
     const tree = new MerkleTree()
     const model = new Map<string, Entry>()
     for (const { key, kind, ms } of steps) play(tree, model, kind, `key ${key}`, ms)

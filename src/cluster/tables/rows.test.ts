@@ -21,8 +21,8 @@ const epochRow: fc.Arbitrary<Row> = fc.record({
 const merge = (a: Row, b: Row): Row => compareVersions(a, b) >= 0 ? a : b
 
 for (const [name, arbitrary] of [['a row', row], ['a row of epochs', epochRow]] as const) {
-  test(`merging ${name} is commutative, associative and idempotent`, t => {
-    fc.assert(fc.property(arbitrary, arbitrary, arbitrary, (a, b, c) => {
+  test(`merging ${name} is commutative, associative and idempotent`, async t => {
+    await fc.assert(fc.property(arbitrary, arbitrary, arbitrary, (a, b, c) => {
       t.deepEqual(merge(a, b), merge(b, a))
       t.deepEqual(merge(merge(a, b), c), merge(a, merge(b, c)))
       t.deepEqual(merge(a, a), a)

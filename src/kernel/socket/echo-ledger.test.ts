@@ -185,12 +185,12 @@ test('the oldest of too many requests is forgotten, and counted', t => {
   t.like(ledger.receive(replyTo(requests[2]!), 1), { type: 'reply', sequence: 2 })
 })
 
-test('no octets make it throw, or pass without the cookie', t => {
+test('no octets make it throw, or pass without the cookie', async t => {
   const request = ledgerOf().request(PEER, 120, SEQUENCE, 0)
   const cookie = request.subarray(8, 24)
   const seeds = [replyTo(request), errorOn(request), errorOn(request, { code: 1 })]
   const change = fc.tuple(fc.nat(200), fc.nat(255))
-  fc.assert(fc.property(fc.nat(2), fc.array(change, { maxLength: 6 }), fc.nat(160), fc.boolean(),
+  await fc.assert(fc.property(fc.nat(2), fc.array(change, { maxLength: 6 }), fc.nat(160), fc.boolean(),
     (which, changes, cut, isSummed) => {
       const ledger = ledgerOf()
       ledger.request(PEER, 120, SEQUENCE, 0)
@@ -244,11 +244,11 @@ for (const [name, make, from, answer] of rows6) {
   })
 }
 
-test('ICMPv6: no message makes it throw, or passes without the cookie', t => {
+test('ICMPv6: no message makes it throw, or passes without the cookie', async t => {
   const request = ledgerOf().request(PEER6, 84, SEQUENCE, 0)
   const seeds = [reply6(request), error6(request, 2, 1400)]
   const changes = fc.array(fc.tuple(fc.nat(91), fc.nat(255)), { maxLength: 4 })
-  t.notThrows(() => fc.assert(fc.property(fc.nat(1), changes, fc.nat(150), (which, some, length) => {
+  await t.notThrowsAsync(fc.assert(fc.property(fc.nat(1), changes, fc.nat(150), (which, some, length) => {
     const ledger = ledgerOf()
     ledger.request(PEER6, 84, SEQUENCE, 0)
     const message = Buffer.from(seeds[which]!).subarray(0, length)

@@ -52,14 +52,14 @@ function resolve(claims: readonly Claim[]) {
   return { conflicts, ...update(claims.map(claim => [claim, true])) }
 }
 
-test('changes in steps give the same result as all at once', t => {
+test('changes in steps give the same result as all at once', async t => {
   const [node, address] = [fc.constantFrom('a', 'b', 'c'), fc.constantFrom('10.9.0.5', '10.9.0.6', '10.9.0.100')]
   const claim = fc.oneof(
     fc.tuple(node, address, fc.nat(3)).map(args => endpoint(...args)),
     fc.tuple(node, fc.nat(3), fc.array(address, { maxLength: 2 })).map(args => vip(...args)),
   )
   const step = fc.tuple(fc.array(fc.tuple(claim, fc.boolean()), { maxLength: 3 }), node, fc.subarray(['a', 'b', 'c']))
-  fc.assert(fc.property(fc.array(step, { minLength: 1 }), steps => {
+  await fc.assert(fc.property(fc.array(step, { minLength: 1 }), steps => {
     const { update } = makeDirectory()
     const [, doubtful, hosts] = steps.at(-1)!
     const atOnce = makeDirectory().update(steps.flatMap(([changes]) => changes), doubtful, hosts)
@@ -103,9 +103,9 @@ test('a namespace has no port while an older claim has its address', t => {
   t.deepEqual(portsAfter(own, true, 'other'), [], 'the claim is that of another namespace')
 })
 
-test('the oldest claim wins and the lower node breaks a tie, in any order of arrival', t => {
+test('the oldest claim wins and the lower node breaks a tie, in any order of arrival', async t => {
   const claims = [endpoint('a', '10.9.0.5', 2), endpoint('b', '10.9.0.5', 1), endpoint('c', '10.9.0.5', 1)]
-  fc.assert(fc.property(fc.shuffledSubarray(claims, { minLength: 3 }), shuffled => {
+  await fc.assert(fc.property(fc.shuffledSubarray(claims, { minLength: 3 }), shuffled => {
     const { conflicts, endpoints, remotes } = resolve(shuffled)
     t.deepEqual([...endpoints.values()].filter(({ state }) => state === 'active').map(({ host }) => host), ['host-b'])
     t.deepEqual(conflicts, ['10.9.0.5 host-b host-c', '10.9.0.5 host-b host-a'])
@@ -145,8 +145,8 @@ test('rows from other hosts are validated', t => {
   t.regex(rowProblem(SUBNET, rowOf('b/', null, 'epochs'))!, /another host/, 'no host can remove another')
 })
 
-test('no bytes make the parser throw', t => {
-  fc.assert(fc.property(fc.string(), fc.oneof(fc.uint8Array(), fc.jsonValue()), (key, value) => {
+test('no bytes make the parser throw', async t => {
+  await fc.assert(fc.property(fc.string(), fc.oneof(fc.uint8Array(), fc.jsonValue()), (key, value) => {
     t.is(claimOf(rowOf(`a/${key}`, value)), null)
     t.not(rowProblem(SUBNET, rowOf(`a/${key}`, value ?? 0)), null)
   }))

@@ -91,7 +91,7 @@ test('a kill at any byte of an update leaves the state before it', t => {
   t.notDeepEqual(parseSnapshot(after), parseSnapshot(before))
 })
 
-test('fuzz: every truncation and every change is refused', t => {
+test('fuzz: every truncation and every change is refused', async t => {
   const { file, heap, save } = journalOf(t)
   for (let n = 1; n < 4; n++) {
     heap.set(16 * n, n)
@@ -101,7 +101,7 @@ test('fuzz: every truncation and every change is refused', t => {
   const refusal = { message: /^the snapshot (is damaged|has an unknown version)$/ }
   for (const length of whole.keys()) t.throws(() => parseSnapshot(whole.subarray(0, length)), refusal)
   const splice = fc.tuple(fc.nat(whole.length - 1), fc.nat(200), fc.uint8Array({ maxLength: 200 }), fc.boolean())
-  fc.assert(fc.property(splice, ([at, removed, bytes, isInPlace]) => {
+  await fc.assert(fc.property(splice, ([at, removed, bytes, isInPlace]) => {
     const rest = whole.subarray(at + (isInPlace ? bytes.length : removed))
     const changed = Buffer.concat([whole.subarray(0, at), bytes, rest])
     fc.pre(!changed.subarray(0, whole.length).equals(whole))

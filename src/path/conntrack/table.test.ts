@@ -49,9 +49,9 @@ const find = (t: Flows, n: number) => findForward(t, KIND, n, 1000, n << 16 | 80
 const findBack = (t: Flows, n: number) => findReply(t, KIND, 2000, n, 80 << 16 | n & 0xffff)
 const used = (t: Flows) => t.own.head[SHARD_USED]!
 
-test('what is put in is found by both keys, and nothing else is', t => {
+test('what is put in is found by both keys, and nothing else is', async t => {
   const action = fc.record({ n: fc.nat(90), isPut: fc.boolean() })
-  fc.assert(fc.property(fc.array(action, { maxLength: 300 }), actions => {
+  await fc.assert(fc.property(fc.array(action, { maxLength: 300 }), actions => {
     const [flows] = makeTable(64)
     const there = new Set<number>()
     for (const { n, isPut } of actions) {

@@ -62,14 +62,14 @@ for (const isRemote of [false, true]) {
   }
 }
 
-test('the verdict equals a search of the CIDRs, also when they overlap or are replaced', t => {
+test('the verdict equals a search of the CIDRs, also when they overlap or are replaced', async t => {
   const address = fc.tuple(fc.boolean(), fc.bigInt(0n, 255n)).map(([isIpv4, n]) => isIpv4
     ? new IpAddress(4, 0x78000001n + (n << 20n)) : new IpAddress(6, (0x20010db8n << 96n) + (n << 60n) + 1n))
   const prefix = fc.tuple(address, fc.integer({ min: 0, max: 9 }))
     .map(([one, bits]) => new Prefix(one, (one.family === 4 ? 12 : 68) - bits))
   const one = scene(false)
   let port = 10_000
-  fc.assert(fc.property(fc.array(prefix, { maxLength: 12 }), fc.array(address), (prefixes, clients) => {
+  await fc.assert(fc.property(fc.array(prefix, { maxLength: 12 }), fc.array(address), (prefixes, clients) => {
     change(one, allow(...prefixes.map(String)))
     return clients.every(client => reaches(one, String(client), port++) === prefixes.some(cidr => cidr.contains(client)))
   }), { seed: SEED, numRuns: 60 })

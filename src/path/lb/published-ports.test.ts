@@ -333,10 +333,10 @@ test('nobody but a node speaks for clients, and no task for anybody', t => {
   t.deepEqual(there.takeAll(), [])
 })
 
-test('what is answered is what was asked, the other way round, whatever it is', t => {
+test('what is answered is what was asked, the other way round, whatever it is', async t => {
   const ports = fc.tuple(fc.integer({ min: 1, max: 65_535 }), fc.boolean(), fc.boolean(),
     fc.boolean(), fc.uint8Array({ maxLength: 1200 }), fc.integer({ min: 0, max: 2 ** 32 - 1 }))
-  fc.assert(fc.property(ports, ([port, isTcp, isPreserving, isHere, payload, address]) => {
+  await fc.assert(fc.property(ports, ([port, isTcp, isPreserving, isHere, payload, address]) => {
     if (address >>> 24 === 127) return
     const { lab, host, here, there } = ingressLab({ isPreserving }, [isHere ? 0 : 1])
     const client = station([24, 16, 8, 0].map(bits => address >>> bits & 255).join('.'))

@@ -263,10 +263,10 @@ test('source=preserve with Maglev: a conversation that moves to another node kee
   t.not(portOf(request(1, CLIENT, 40_001, SYN)!), 40_001)
 })
 
-test('in any mix of conversations, whichever worker gets each packet, none takes the port of an open one', t => {
+test('in any mix of conversations, whichever worker gets each packet, none takes the port of an open one', async t => {
   const step = fc.record({ target: fc.nat(2), port: fc.constantFrom(40_000, 44_536, 64_712, 7744), isUdp: fc.boolean(),
     closes: fc.boolean(), workers: fc.nat(255) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...FAMILIES), fc.array(step, { minLength: 40, maxLength: 120 }), (family, steps) => {
       const lab = new Lab({ hosts: 0 })
       const memories = [0, 1].map(() => makeFlowMemory(256))

@@ -55,10 +55,10 @@ function opened(isRemote: boolean, keepsIpv6: boolean): Scene {
 
 for (const isRemote of [false, true]) {
   for (const keepsIpv6 of [false, true]) {
-    test(`valid traffic arrives intact: remote ${isRemote}, preserved ${keepsIpv6}`, t => {
+    test(`valid traffic arrives intact: remote ${isRemote}, preserved ${keepsIpv6}`, async t => {
       const made = opened(isRemote, keepsIpv6)
       const { host, inside, outside, task } = made
-      fc.assert(fc.property(anyTraffic, traffic => {
+      await fc.assert(fc.property(anyTraffic, traffic => {
         const [from, to] = traffic.isReply ? [reversed(inside), reversed(outside)] : [outside, inside]
         send(made, traffic, build(from, traffic)[0])
         const packets = received(traffic.isReply ? host : task)
@@ -73,13 +73,13 @@ for (const isRemote of [false, true]) {
     })
   }
 
-  test(`damaged traffic becomes well-formed packets or is dropped: remote ${isRemote}`, t => {
+  test(`damaged traffic becomes well-formed packets or is dropped: remote ${isRemote}`, async t => {
     const made = opened(isRemote, false)
     const anyDamage = fc.array(fc.tuple(fc.integer({ min: -10, max: 110 }), fc.oneof(fc.nat(255), fc.constantFrom(0, 6, 17, 44, 60))),
       { minLength: 1, maxLength: 3 })
     const take = (end: LabEndpoint): Uint8Array[] => end.takeAll().map(frame => frame.subarray(14))
     let forwarded = 0
-    fc.assert(fc.property(anyTraffic, anyDamage, (traffic, damage) => {
+    await fc.assert(fc.property(anyTraffic, anyDamage, (traffic, damage) => {
       const [packets] = build(traffic.isReply ? reversed(made.inside) : made.outside, traffic)
       const packet = packets[damage.length % packets.length]!
       for (const [at, value] of damage) {

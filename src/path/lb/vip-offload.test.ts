@@ -43,10 +43,10 @@ function begin(client: LabEndpoint, spec: SuperSpec, ports: readonly [number, nu
 
 for (const address of ['10.0.1.9', '10.0.1.3']) {
   const where = address === '10.0.1.9' ? 'another host' : 'this host'
-  test(`super-frames to a backend of ${where}`, t => {
+  test(`super-frames to a backend of ${where}`, async t => {
     const { lab, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600, ipv6: true })
     const backend = address === here.address ? here : there
-    fc.assert(fc.property(anyFamily, spec => {
+    await fc.assert(fc.property(anyFamily, spec => {
       client.send(begin(client, spec, [spec.sourcePort, 5201]))
       lab.run()
       backend.takeAll()
@@ -56,10 +56,10 @@ for (const address of ['10.0.1.9', '10.0.1.3']) {
     }), RUNS)
   })
 
-  test(`super-frames from a backend of ${where}`, t => {
+  test(`super-frames from a backend of ${where}`, async t => {
     const { lab, one, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600, ipv6: true })
     const backend = address === here.address ? here : there
-    fc.assert(fc.property(anyFamily, spec => {
+    await fc.assert(fc.property(anyFamily, spec => {
       client.send(begin(client, spec, [5201, spec.sourcePort]))
       lab.run()
       backend.takeAll()

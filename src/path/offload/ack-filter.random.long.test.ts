@@ -34,9 +34,9 @@ const conversation = fc.array(fc.record({
   kind: fc.constantFrom('partial' as const, 'partial' as const, 'right' as const),
 }), { minLength: 2, maxLength: 60 })
 
-test('whoever receives learns the same, in any conversation', t => {
+test('whoever receives learns the same, in any conversation', async t => {
   let folds = 0
-  fc.assert(fc.property(conversation, steps => {
+  await fc.assert(fc.property(conversation, steps => {
     const next = [100, 100, 100, 100]
     const seen = [SEEN, SEEN, SEEN, SEEN]
     const frames = steps.map(({ flow, payload, sees, isEnd, isAgain, window, kind }) => {
@@ -67,10 +67,10 @@ const lie = fc.array(fc.tuple(fc.integer({ min: 12, max: 70 }), fc.integer({ min
 const lies = fc.array(fc.record({ changes: lie, octets: fc.integer({ min: 1, max: 140 }) }),
   { minLength: 3, maxLength: 3 })
 
-test('nothing that a task may write leads out of its frame, or away from the count', t => {
+test('nothing that a task may write leads out of its frame, or away from the count', async t => {
   const { lab, one, a } = pair()
   const data = { payload: 64, flags: PSH | ACK }
-  fc.assert(fc.property(lies, fc.boolean(), (told, ipv6) => {
+  await fc.assert(fc.property(lies, fc.boolean(), (told, ipv6) => {
     const before = one.count('frames.tap_in')
     const frames = [{}, data, { flags: FIN | ACK, sequence: 164 }].map(words => sent({ ...words, ipv6 }))
     send(a, frames.map(({ octets, header }, n) => {

@@ -70,11 +70,11 @@ function cameSingly(passed: Passed[], frame: Uint8Array): boolean {
     && hexOf(header) === PLAIN)
 }
 
-test('a frame that differs in anything passes singly, and the others around it', t => {
+test('a frame that differs in anything passes singly, and the others around it', async t => {
   const host = makeHost()
   const seen = new Set<string>()
   const which = fc.tuple(joinableSpec, fc.nat(), fc.nat())
-  fc.assert(fc.property(which, ([spec, at, number]) => {
+  await fc.assert(fc.property(which, ([spec, at, number]) => {
     const sent = segmentsOf(superFrame({ ...spec, fill: 'random' }, B, A).octets, spec.size)
     const fitting = CHANGES.filter(([, applies]) => applies(spec))
     const change = fitting[number % fitting.length]!
@@ -88,7 +88,7 @@ test('a frame that differs in anything passes singly, and the others around it',
     const isSingle = cameSingly(got, sent[place]!)
     // A flow of its own, or a sequence number from which the rest of the flow does not go on.
     if (!isSingle) throw new Error(`${change[0]}, IP protocol ${protocol}, ${end - l4At} octets`)
-  }), { seed: SEED, numRuns: 500, includeErrorInReport: true })
+  }), { seed: SEED, numRuns: 500 })
   t.deepEqual([...seen].sort(), CHANGES.map(([name]) => name).sort())
 })
 
@@ -100,11 +100,11 @@ function looksPartial(frame: Uint8Array): boolean {
   return field === 0xffff - plainChecksum(pseudoHeader(frame, shape, shape.end - shape.l4At))
 }
 
-test('one wrong bit is never hidden: the frame passes singly as it is, or is dropped', t => {
+test('one wrong bit is never hidden: the frame passes singly as it is, or is dropped', async t => {
   const host = makeHost()
   let dropped = 0
   const where = fc.record({ spec: joinableSpec, at: fc.nat(), bit: fc.nat(), inHead: fc.boolean() })
-  fc.assert(fc.property(where, ({ spec, at, bit, inHead }) => {
+  await fc.assert(fc.property(where, ({ spec, at, bit, inHead }) => {
     const sent = segmentsOf(superFrame({ ...spec, fill: 'random' }, B, A).octets, spec.size)
     const place = at % sent.length
     const wrong = sent[place]!.slice()
@@ -125,7 +125,7 @@ test('one wrong bit is never hidden: the frame passes singly as it is, or is dro
     // No receiver would have taken it either: another address, or not even a frame of ours.
     if (bit % bits >> 3 >= 12) throw new Error(`bit ${bit % bits} is behind the addresses`)
     dropped += 1
-  }), { seed: SEED, numRuns: sized(200, 1000), includeErrorInReport: true })
+  }), { seed: SEED, numRuns: sized(200, 1000) })
   t.true(dropped > 10, `${dropped} dropped`)
 })
 

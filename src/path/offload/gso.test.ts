@@ -47,9 +47,9 @@ function faultOfFields(frame: Uint8Array, n: number, count: number, whole: Super
   return flags === wanted ? '' : `flags ${flags}, not ${wanted}`
 }
 
-test('any super-frame is cut as the plain segmenter cuts it', t => {
+test('any super-frame is cut as the plain segmenter cuts it', async t => {
   const host = makeHost()
-  fc.assert(fc.property(anySpec, spec => {
+  await fc.assert(fc.property(anySpec, spec => {
     const whole = superFrame(spec)
     const count = Math.ceil(whole.payload.length / whole.size)
     host.plane.counters.fill(0)
@@ -75,7 +75,7 @@ test('any super-frame is cut as the plain segmenter cuts it', t => {
     if (counted['frames.tap_in'] !== 1 || counted['octets.tap_in'] !== whole.octets.length
       || counted['frames.underlay_out'] !== count || counted['octets.underlay_out'] !== octets
       || (counted['frames.segmented'] ?? 0) !== count - 1) throw new Error(JSON.stringify(counted))
-  }), { seed: SEED, numRuns: 500, includeErrorInReport: true })
+  }), { seed: SEED, numRuns: 500 })
   t.pass()
 })
 

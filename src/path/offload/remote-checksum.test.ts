@@ -29,10 +29,10 @@ function markOf(frame: Uint8Array): [flags: number, field: number] {
   return [0x28, (shape.l4At >> 1) | (shape.protocol === UDP ? 0x80 : 0)]
 }
 
-test('segments are marked, partial, and finished they are those of the plain segmenter', t => {
+test('segments are marked, partial, and finished they are those of the plain segmenter', async t => {
   const host = makeHost()
   const plain = anySpec.filter(({ tags, options }) => tags.length === 0 && options === 0)
-  fc.assert(fc.property(plain, spec => {
+  await fc.assert(fc.property(plain, spec => {
     const whole = superFrame(spec)
     const datagrams = host.fromPort(0, whole)
     const frames = datagrams.map(opened)
@@ -48,7 +48,7 @@ test('segments are marked, partial, and finished they are those of the plain seg
     const difference = firstDifference(frames.map(frame => finished(frame, shapeOf(frame)!)),
       segmentsOf(whole.octets, whole.size))
     if (difference !== '') throw new Error(difference)
-  }), { seed: SEED, numRuns: 300, includeErrorInReport: true })
+  }), { seed: SEED, numRuns: 300 })
   t.pass()
 })
 

@@ -20,7 +20,7 @@ import {
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const MTU = 9000
-const REPORT = { seed: SEED, includeErrorInReport: true }
+const REPORT = { seed: SEED }
 
 const KINDS: Partial<SuperSpec>[] = [
   {}, { protocol: UDP }, { version: 6 }, { version: 6, protocol: UDP },
@@ -46,11 +46,11 @@ const anyWay = fc.record({
   offload: fc.record({ tcp: fc.boolean(), udp: fc.boolean() }),
 })
 
-test('what one endpoint sends, the other gets: the same segments in order, all sums right', t => {
+test('what one endpoint sends, the other gets: the same segments in order, all sums right', async t => {
   const hosts = [false, true].map(remoteChecksum => hostOf(A, B, { remoteChecksum }))
   let writes = 0
   let frames = 0
-  fc.assert(fc.property(anyWay, ({ spec, batch, offload, remoteChecksum }) => {
+  await fc.assert(fc.property(anyWay, ({ spec, batch, offload, remoteChecksum }) => {
     const from = hosts[remoteChecksum ? 1 : 0]!
     const to = hostOf(B, A, { offload })
     const whole = superFrame(spec)
@@ -70,9 +70,9 @@ test('what one endpoint sends, the other gets: the same segments in order, all s
   t.true(frames - writes > 1000, `${writes} writes for ${frames} frames`)
 })
 
-test('a super-frame that fits no worse arrives as one', t => {
+test('a super-frame that fits no worse arrives as one', async t => {
   const [from, to] = [hostOf(A, B), hostOf(B, A)]
-  fc.assert(fc.property(joinableSpec, spec => {
+  await fc.assert(fc.property(joinableSpec, spec => {
     const whole = superFrame(spec)
     const sent = from.fromPort(0, whole)
     const got = to.fromTunnel(sent.map(opened), { tos: sent[0]!.tos })
@@ -92,11 +92,11 @@ function partial(spec: Partial<SuperSpec>): Passed {
     headerOctets: 0 }) }
 }
 
-test('a partial checksum is completed for the tunnel, and not for a neighbour', t => {
+test('a partial checksum is completed for the tunnel, and not for a neighbour', async t => {
   const neighbour = station('10.0.1.4')
   const host = new OffloadHost({ mtu: MTU, endpoints: [A, neighbour] })
   host.meet(B)
-  fc.assert(fc.property(anySpec, spec => {
+  await fc.assert(fc.property(anySpec, spec => {
     const away = partial({ ...spec, segments: 1 })
     const [datagram, ...more] = host.fromPort(0, away)
     if (more.length > 0 || datagram === undefined) throw new Error('not one datagram')

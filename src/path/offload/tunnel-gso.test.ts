@@ -217,14 +217,14 @@ test('what a receiver could not restore, traced packets and faults bypass tm-gso
   t.false(pair.send().isWhole)
 })
 
-test('strangers get no reply, and damaged probes never reach a task or get more than they sent', t => {
+test('strangers get no reply, and damaged probes never reach a task or get more than they sent', async t => {
   const pair = new Pair()
   pair.stream(100)
   const { probes, to } = pair
   to.fromWire(probes.map(one => ({ ...one, vtep: '192.168.56.99' })))
   t.deepEqual([to.underlay.outbox, to.counted()['drops.bad_vni']], [[], probes.length])
   const changes = fc.array(fc.tuple(fc.integer({ min: 11, max: 53 }), fc.nat(255)), { maxLength: 3 })
-  fc.assert(fc.property(fc.constantFrom(...probes), changes, fc.nat(20_000), (probe, bytes, length) => {
+  await fc.assert(fc.property(fc.constantFrom(...probes), changes, fc.nat(20_000), (probe, bytes, length) => {
     const frame = probe.frame.slice(0, length)
     for (const [at, value] of bytes) frame[at] = value
     return [pair.from, to].every(host => host.fromWire([{ ...probe, frame }]).length === 0

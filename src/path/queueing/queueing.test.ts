@@ -332,7 +332,7 @@ test('both sockets are read, and the worker does not sleep after a full read', t
   t.is(calls, 'sleep BLBL')
 })
 
-test('a GSO packet without its first segment has the other segments, with valid checksums', t => {
+test('a GSO packet without its first segment has the other segments, with valid checksums', async t => {
   const { plane } = new Lab().host(0)
   const at = plane.heads
   const contents = frame => {
@@ -341,7 +341,7 @@ test('a GSO packet without its first segment has the other segments, with valid 
     return [faultOf(frame), bytes.readUInt32BE(shape.l4At + 4), bytes.toString('base64', payloadAt(frame, shape))]
       .join()
   }
-  fc.assert(fc.property(anySpec, spec => {
+  await fc.assert(fc.property(anySpec, spec => {
     const whole = superFrame({ ...spec, protocol: TCP, tos: 0, flags: ACK,
       options: spec.version === 6 ? 0 : spec.options, segments: 3 + spec.segments % 8 })
     plane.ring.octets.set(whole.octets, at)

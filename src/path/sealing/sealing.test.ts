@@ -203,11 +203,11 @@ test('without a key nothing is sent', t => {
   t.deepEqual(near.drops(), { sealed_no_key: 4 + 41 })
 })
 
-test('no nonce is used twice with a key: across workers, returning keys, and simultaneous starts from one disk', t => {
+test('no nonce is used twice with a key: across workers, returning keys, and simultaneous starts from one disk', async t => {
   const { restartNear, sealBy, small, wire } = sealedLab()
   const network = { id: KEY.network, createdAt: KEY.createdAt, use: 'served', peers: [] }
   const events = fc.array(fc.oneof(fc.integer({ min: 1, max: 99 }), fc.constantFrom('start', 'move', 'next worker', 'key back', 'peer')), { maxLength: 60, size: 'max' })
-  fc.assert(fc.property(events, history => {
+  await fc.assert(fc.property(events, history => {
     const used = new Set()
     let [holder, worker, peer] = [null, 0, 0]
     for (const event of ['start', ...history]) {
@@ -228,10 +228,10 @@ test('no nonce is used twice with a key: across workers, returning keys, and sim
   }), { numRuns: 100 })
 })
 
-test('the window accepts each number once, and all that are not too old', t => {
+test('the window accepts each number once, and all that are not too old', async t => {
   const header = new DataView(new ArrayBuffer(26))
   const step = fc.oneof(fc.integer({ min: -40, max: 40 }), fc.integer({ min: -4200, max: 4200 }), fc.constantFrom(4096, -4096, 2 ** 33))
-  fc.assert(fc.property(fc.constantFrom(0, 2 ** 31 - 50, 2 ** 32 - 50), fc.array(step, { maxLength: 200, size: 'max' }), (first, steps) => {
+  await fc.assert(fc.property(fc.constantFrom(0, 2 ** 31 - 50, 2 ** 32 - 50), fc.array(step, { maxLength: 200, size: 'max' }), (first, steps) => {
     const windows = makeReplayWindows(1)
     const seen = new Set()
     let newest = 0

@@ -50,13 +50,13 @@ test('a wrong number of octets has no text', t => {
   for (const octets of [0, 1, 5, 15, 17]) t.is(addressText(new Uint8Array(octets)), '')
 })
 
-test('any octets become text that reads back', t => {
+test('any octets become text that reads back', async t => {
   const octet = fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 255 }))
   const addresses = fc.oneof(
     fc.array(octet, { minLength: 4, maxLength: 4 }),
     fc.array(octet, { minLength: 16, maxLength: 16 }),
   )
-  fc.assert(fc.property(addresses, octets => {
+  await fc.assert(fc.property(addresses, octets => {
     const text = addressText(Uint8Array.from(octets))
     const back = addressOctets(text)
     return isIP(text) !== 0 && back !== null && addressText(back) === text

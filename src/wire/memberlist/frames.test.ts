@@ -56,7 +56,7 @@ for (const [name, octets] of packs) {
   })
 }
 
-test('whatever is packed comes back', t => {
+test('whatever is packed comes back', async t => {
   const short = fc.uint8Array({ maxLength: 2000 })
   // Few values make long strings; many octets fill the table, which is then cleared.
   const repetitive = fc.array(fc.constantFrom(0, 1, 255), { minLength: 1, maxLength: 30 }).chain(
@@ -69,7 +69,7 @@ test('whatever is packed comes back', t => {
       return state >>> 24
     })
   })
-  fc.assert(fc.property(fc.oneof(short, repetitive, long), octets => {
+  await fc.assert(fc.property(fc.oneof(short, repetitive, long), octets => {
     const back = lzwUnpack(lzwPack(octets), OCTETS_MAX)
     return typeof back !== 'string' && Buffer.compare(back, octets) === 0
   }), { numRuns: 300 })

@@ -247,14 +247,14 @@ const anyStreamMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
   }),
 )
 
-test('any message of a datagram comes back as it was', t => {
-  fc.assert(fc.property(anyPacketMessage, message => {
+test('any message of a datagram comes back as it was', async t => {
+  await fc.assert(fc.property(anyPacketMessage, message => {
     t.deepEqual(decodeMessage(encodeMessage(message)), { message })
   }), { numRuns: 500 })
 })
 
-test('any message of a stream comes back as it was', t => {
-  fc.assert(fc.property(anyStreamMessage, message => {
+test('any message of a stream comes back as it was', async t => {
+  await fc.assert(fc.property(anyStreamMessage, message => {
     t.deepEqual(decodeStreamMessage(encodeStreamMessage(message)), { message })
   }), { numRuns: 300 })
 })
@@ -268,8 +268,8 @@ test('a message is a copy of what was read, even out of a Buffer', t => {
   }
 })
 
-test('a message that is cut is refused, wherever it is cut', t => {
-  fc.assert(fc.property(anyPacketMessage, message => {
+test('a message that is cut is refused, wherever it is cut', async t => {
+  await fc.assert(fc.property(anyPacketMessage, message => {
     if (message.type === 'user') return
     const whole = encodeMessage(message)
     for (let end = 0; end < whole.length; end += 1) {

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage, Server } from 'node:http'
 import { hostname, networkInterfaces } from 'node:os'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, Server as Listener, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { AbsentError, ConflictError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
@@ -26,13 +26,20 @@ type Whoami = { port: number; close(): Promise<void> }
  */
 export async function startWhoami(port: number, drainMs = DRAIN_MS_MAX): Promise<Whoami> {
   let isClosing = false
+  const keptAlive = new Set<Socket>()
   const server = createServer((request, response) => {
+    const { socket } = request
+    keptAlive.delete(socket)
+    response.on('finish', () => {
+      if (!socket.destroyed) keptAlive.add(socket)
+    })
     request.resume()
     if (isClosing) response.setHeader('connection', 'close')
     response.setHeader('content-type', 'text/plain; charset=utf-8')
     const path = (request.url ?? '/').split('?')[0]
     response.end(path === '/health' ? '' : whoamiText(request))
   })
+  server.on('connection', socket => socket.on('close', () => keptAlive.delete(socket)))
   server.maxConnections = CONNECTIONS_MAX
   server.headersTimeout = HEADERS_TIMEOUT_MS
   server.requestTimeout = REQUEST_TIMEOUT_MS
@@ -40,7 +47,9 @@ export async function startWhoami(port: number, drainMs = DRAIN_MS_MAX): Promise
   const close = async () => {
     isClosing = true
     await acceptBacklog(server)
-    const closed = new Promise<void>(resolve => server.close(() => resolve()))
+    // The HTTP server's own close() would also drop the connections whose first request has not arrived yet.
+    const closed = new Promise<void>(resolve => Listener.prototype.close.call(server, () => resolve()))
+    for (const socket of keptAlive) socket.destroySoon()
     if (!await settlesWithin(closed, drainMs)) server.closeAllConnections()
     await closed
   }

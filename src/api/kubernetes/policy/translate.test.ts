@@ -104,7 +104,7 @@ function arbitraryWorld() {
   })
 }
 
-test('after each change of pods, namespaces or policies, every verdict is that of the specification', t => {
+test('after each change of pods, namespaces or policies, every verdict is that of the specification', async t => {
   const probes = [0, 1].flatMap(slot =>
     [1 - slot, 2, 3, 9].flatMap(peer =>
       [0, 1].flatMap(family =>
@@ -117,7 +117,7 @@ test('after each change of pods, namespaces or policies, every verdict is that o
     )
   )
   const seen = new Set<string>()
-  fc.assert(fc.property(arbitraryWorld(), arbitraryWorld(), (first, second) => {
+  await fc.assert(fc.property(arbitraryWorld(), arbitraryWorld(), (first, second) => {
     const node = startNode()
     for (const world of [first, { ...first, pods: second.pods }, { ...second, policies: first.policies }, second]) {
       apply(node, [...world.pods.map(podChange), ...world.policies.map(policyChange),

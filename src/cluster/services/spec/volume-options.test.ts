@@ -27,8 +27,8 @@ test('a slot stays on its node only for data that is there', t => {
     [null, null, null, 'v', 'v'])
 })
 
-test('any password is one option, and is hidden', t => {
-  fc.assert(fc.property(fc.string(), word => {
+test('any password is one option, and is hidden', async t => {
+  await fc.assert(fc.property(fc.string(), word => {
     const password = `password=${word.replaceAll(',', ',,')}x`
     const o = `user=a,${password},ro`
     t.deepEqual(mountOptionsOf({ type: 'cifs', device: '//a/b', o }), ['user=a', password, 'ro'])

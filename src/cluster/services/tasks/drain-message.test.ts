@@ -38,9 +38,9 @@ const BAD: [name: string, octets: Uint8Array][] = [
 ]
 for (const [name, octets] of BAD) test(`refused: ${name}`, t => t.is(decodeDrain(octets), null))
 
-test('any octets are a message or none, and nothing is thrown', t => {
+test('any octets are a message or none, and nothing is thrown', async t => {
   const noise = fc.uint8Array({ maxLength: 80 })
-  fc.assert(fc.property(noise, fc.constantFrom(0, 1, 2), (octets, kind) => {
+  await fc.assert(fc.property(noise, fc.constantFrom(0, 1, 2), (octets, kind) => {
     decodeDrain(octets)
     const message = Uint8Array.of(DRAIN_MESSAGE, kind, ...octets)
     const read = decodeDrain(message)

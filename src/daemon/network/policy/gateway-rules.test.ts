@@ -71,11 +71,11 @@ test('tasks whose policies allow only other tasks share their chains', t => {
   t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)
 })
 
-test('devices with the same rules give the same table', t => {
+test('devices with the same rules give the same table', async t => {
   const rules = fc.constantFrom(undefined, ...[[], [{ service: 'a' }], [{ fqdn: 'example.com' }], [{ cidr: '192.0.2.0/24' }]]
     .map(peers => [{ peers, ports: [] }]), [])
   const policy = fc.record({ name: fc.constantFrom('p', 'q'), audit: fc.boolean(), ingress: rules, egress: rules })
-  const devices = fc.sample(fc.record({ name: fc.constant('tm0'), pod: fc.constantFrom(POD, undefined),
+  const devices = await fc.sample(fc.record({ name: fc.constant('tm0'), pod: fc.constantFrom(POD, undefined),
     policies: fc.array(policy, { minLength: 1, maxLength: 2 }) }), 200)
   const tables = devices.map(one => JSON.stringify(gatewayRules([one], () => ['10.0.0.1/32'])))
   const firstLike = devices.map(one => devices.findIndex(other => hasSameRules(one, other)))
@@ -95,12 +95,12 @@ test('a new pod changes as many rules among 100 pods as among 2', t => {
   t.is(changesAmong(100), changesAmong(2))
 })
 
-test('writing only the changed chains leaves the same rules as writing all, and reuses their names', t => {
+test('writing only the changed chains leaves the same rules as writing all, and reuses their names', async t => {
   const some = fc.shuffledSubarray([0, 1, 2, 3], { minLength: 1 })
   const byChain = rules => Object.groupBy(rules, ({ chain }) => chain)
   const [chains, used] = [new Chains(), new Set()]
   let [kernel, before] = [[], chainDigests([])]
-  for (const [pods, withPeer] of fc.sample(fc.tuple(some, some), 30)) {
+  for (const [pods, withPeer] of await fc.sample(fc.tuple(some, some), 30)) {
     const all = gatewayRules(pods.map(podOf), ({ service }) => withPeer.includes(Number(service)) ? ['10.0.0.1/32'] : [], chains)
     for (const { add, flush } of changedChains(POLICY_TABLE, all, before, chainDigests(all))) {
       kernel = kernel.filter(({ chain }) => chain !== flush?.chain.name).concat(add?.rule ?? [])
@@ -112,16 +112,16 @@ test('writing only the changed chains leaves the same rules as writing all, and 
   t.true(used.size <= 26, 'the chains of four pods')
 })
 
-test('a plan that reuses earlier chains equals a fresh one, apart from their names', t => {
+test('a plan that reuses earlier chains equals a fresh one, apart from their names', async t => {
   const pods = (namespace: string) => ({ pods: { namespace, namespaceLabels: [], labels: [] } })
   const peer = fc.constantFrom({ service: 'a' }, pods('a'), pods('b'), { fqdn: 'example.com' }, { cidr: '192.0.2.0/24' })
   const rules = fc.option(fc.array(peer.map(one => ({ peers: [one], ports: [] })), { maxLength: 2 }), { nil: undefined })
   const policy = fc.record({ name: fc.constantFrom('p', 'q'), audit: fc.boolean(), ingress: rules, egress: rules })
-  const device = fc.record({ pod: fc.constantFrom(POD, undefined), policies: fc.subarray(fc.sample(policy, 5)) })
+  const device = fc.record({ pod: fc.constantFrom(POD, undefined), policies: fc.subarray(await fc.sample(policy, 5)) })
   const renumbered = (commands: object[], names = new Map()) => JSON.stringify(commands)
     .replaceAll(/check-\d+/g, name => names.get(name) ?? names.set(name, names.size).get(name))
   const chains = new Chains()
-  for (const [round, some] of fc.sample(fc.array(device, { maxLength: 4 }), 60).entries()) {
+  for (const [round, some] of (await fc.sample(fc.array(device, { maxLength: 4 }), 60)).entries()) {
     const devices = some.map((one, n) => ({ ...one, name: `tm${n}` }))
     const localPeers = () => round % 3 === 0 ? [] : [`10.0.0.${round}/32`]
     chains.add(devices.slice(0, 1), localPeers)
@@ -129,9 +129,9 @@ test('a plan that reuses earlier chains equals a fresh one, apart from their nam
   }
 })
 
-test('the address set of a rule is its CIDRs without their exceptions, in disjoint ranges', t => {
+test('the address set of a rule is its CIDRs without their exceptions, in disjoint ranges', async t => {
   const cidr = fc.tuple(fc.nat(63), fc.integer({ min: 26, max: 32 })).map(([n, bits]) => new Prefix(fromUint32(n), bits))
-  fc.assert(fc.property(fc.array(fc.tuple(cidr, fc.array(cidr, { maxLength: 4 })), { minLength: 1 }), selectors => {
+  await fc.assert(fc.property(fc.array(fc.tuple(cidr, fc.array(cidr, { maxLength: 4 })), { minLength: 1 }), selectors => {
     const peers = selectors.map(([one, except]) => ({ cidr: String(one), except: except.map(String) }))
     const [, set = '[]'] = /"daddr"}},"right":{"set":(.*?)}}},/.exec(textOf({ ...WEB, egress: [{ peers, ports: [] }] })) ?? []
     const ranges = (JSON.parse(set) as (string | { range: string[] })[])
@@ -155,8 +155,8 @@ test('a logged packet names the task, the peer and the port', t => {
   }
 })
 
-test('no logged packet makes the reader throw', t => {
-  fc.assert(fc.property(fc.constantFrom(0x45, 0x4f, 0x60), fc.constantFrom(0, 6, 43, 44, 60),
+test('no logged packet makes the reader throw', async t => {
+  await fc.assert(fc.property(fc.constantFrom(0x45, 0x4f, 0x60), fc.constantFrom(0, 6, 43, 44, 60),
     fc.uint8Array({ maxLength: 128, size: 'max' }), (first, next, bytes) => {
       const packet = Buffer.from(bytes)
       packet[0] = first

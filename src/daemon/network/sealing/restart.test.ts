@@ -231,9 +231,9 @@ test.serial('only root can read the files, and the keys are removed with the las
   }
 })
 
-test.serial('any change to the ledger is either harmless or discards it', t => {
+test.serial('any change to the ledger is either harmless or discards it', async t => {
   const place = fc.constantFrom(0, 1, 2, 3, counterAt(0), counterAt(1), FIRST_MARK, FIRST_MARK + 1)
-  fc.assert(fc.property(place, fc.nat(63), (at, bit) => {
+  await fc.assert(fc.property(place, fc.nat(63), (at, bit) => {
     const node = started(t)
     new Uint8Array(ledgerOf(node).buffer)[8 * at + (bit >> 3)] ^= 1 << (bit & 7)
     node.restart()
@@ -245,11 +245,11 @@ test.serial('any change to the ledger is either harmless or discards it', t => {
   }), { numRuns: 60 })
 })
 
-test.serial('any history is safe, also with a state directory that goes back in time', t => {
+test.serial('any history is safe, also with a state directory that goes back in time', async t => {
   const events = fc.array(fc.constantFrom('restart', 'rotate', 'retire', 'peer', 'back up', 'restore keys',
     'restore rows', 'catch up', 'toggle'), { maxLength: 20, size: 'max' })
   const examples = [[['peer', 'restore rows', 'catch up']], [['rotate', 'retire', 'restore keys']]]
-  fc.assert(fc.property(events, history => {
+  await fc.assert(fc.property(events, history => {
     const node = started(t)
     const path = `${node.state}/identity/network-keys`
     const backUp = () => ({ keys: fs.readFileSync(path), rows: new Map(node.sealings) })

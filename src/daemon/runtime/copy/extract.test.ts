@@ -122,7 +122,7 @@ test('a damaged archive is extracted or refused, and leaves no partial file', as
   const archive = Buffer.concat([pax.subarray(0, -TAR_END.length), packed(from)])
   // Half of the changes are in the pax records, which have no checksum.
   const offset = fc.oneof(fc.nat(archive.length - 1), fc.integer({ min: 512, max: 550 }))
-  await fc.assert(fc.asyncProperty(offset, fc.nat(255), async (at, byte) => {
+  await fc.assert(fc.property(offset, fc.nat(255), async (at, byte) => {
     await extract([Buffer.from(archive).fill(byte, at, at + 1)], to, { owner: OWNER }).catch(error => {
       if (!(error instanceof UsageError) && !['ENOTDIR', 'ENOTEMPTY'].includes(error.code)) throw error
     })

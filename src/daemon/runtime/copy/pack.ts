@@ -1,7 +1,7 @@
 // Writes a file or a directory tree as a tar archive. It blocks, and trusts paths: see copy-main.ts.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync,
   readSync } from 'node:fs'
-import { Header, type HeaderData } from 'tar/header'
+import { Header, type HeaderData } from 'tar/core'
 import { ConflictError } from '../../../base/errors.ts'
 import { unlessMissing } from '../../../base/read-file.ts'
 import { type BytePath, bytesOf } from './byte-path.ts'

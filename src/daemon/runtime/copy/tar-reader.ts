@@ -2,7 +2,7 @@
 // splits pax records at newlines and accepts a truncated archive, so only its decoder of a header block is used.
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { Header } from 'tar/header'
+import { Header } from 'tar/core'
 import { UsageError } from '../../../base/errors.ts'
 import { type BytePath, shown } from './byte-path.ts'
 

@@ -112,7 +112,8 @@ export class TaskStreams {
     this.#input?.destroy()
     for (const [from, source] of this.#sources) {
       source.removeAllListeners('data') // read() emits it, which would log the same bytes again
-      const octets = source.destroyed ? null : source.pause().read() as Buffer | null
+      // Without a size, read() returns only the first chunk.
+      const octets = source.destroyed ? null : source.pause().read(source.readableLength) as Buffer | null
       source.destroy()
       if (octets !== null) void this.#keep(from, octets)
     }
@@ -139,7 +140,7 @@ export class TaskStreams {
     const crun = isTerminal ? new CrunOutput() : null
     source.on('error', () => {}) // EIO is the end of a terminal
       .on('close', () => closed.resolve())
-      .on('data', octets => {
+      .on('data', (octets: Buffer) => {
         source.pause()
         passing = passing.then(() => this.#pass(from, crun?.take(octets) ?? octets)).then(() => void source.resume())
       })

@@ -82,11 +82,11 @@ function pointsOf(path: string): Point[] {
   )
 }
 
-test('every edge has a label, which covers no edge, box or other label', t => {
+test('every edge has a label, which covers no edge, box or other label', async t => {
   const end = fc.constantFrom('s_a', 's_b', 's_c', 's_d', 'task:e', 'outside:f')
   const flows = fc.array(fc.tuple(end, end, fc.nat(3)), { maxLength: 12, size: 'max' })
   const parallel = [1, 2, 3, 4].map((port): [string, string, number] => ['s_a', 's_b', port])
-  fc.assert(fc.property(flows, fc.boolean(), (ends, isVertical) => {
+  await fc.assert(fc.property(flows, fc.boolean(), (ends, isVertical) => {
     const graph = graphWith(...ends.map(([from, to, port]) => makeFlow(from, to, port)))
     const geometry = geometryOf(arrange(graph, isVertical), graph)
     const labels = [...labelEveryEdge({ geometry, graph, text: MAP_WORDS.en }, LABEL_STYLES.full).values()]
@@ -118,12 +118,12 @@ test('tiers follow the direction of their connections', t => {
   )
 })
 
-test('as boxes and edges come and go, no box moves, overlaps another or leaves its group', t => {
+test('as boxes and edges come and go, no box moves, overlaps another or leaves its group', async t => {
   const end = fc.tuple(fc.constantFrom('', 'a_', 'b_', 'task:', 'outside:'), fc.nat(6)).map(parts => parts.join(''))
   const graphs = fc.array(fc.tuple(end, end), { maxLength: 20, size: 'max' }).map(pairs =>
     graphWith(...pairs.map(([a, b]) => makeFlow(a, b, 80)))
   )
-  fc.assert(fc.property(fc.array(graphs, { minLength: 2, maxLength: 4 }), fc.boolean(), (steps, isVertical) => {
+  await fc.assert(fc.property(fc.array(graphs, { minLength: 2, maxLength: 4 }), fc.boolean(), (steps, isVertical) => {
     let layout = arrange(steps[0]!, isVertical)
     let before = geometryOf(layout, steps[0]!).boxes
     for (const graph of steps) {
