@@ -108,6 +108,29 @@ test('archives and entries that cannot be extracted faithfully are refused', asy
   await refuses(Buffer.from(compressed.with(-6, compressed.at(-6)! ^ 1)), /gzip: incorrect data check/)
 })
 
+test('a number in a header is read or refused, and never taken for 0', async t => {
+  const { sh, to } = setUp(t, 'printf text >from/f')
+  const changed = (at: number, field: string): Buffer[] => {
+    const archive = sh('tar -cC from --format=ustar f').fill(' ', 148, 156)
+    archive.write(field, at, 'latin1')
+    archive.write(`${archive.subarray(0, 512).reduce((sum, byte) => sum + byte).toString(8)}\0`, 148)
+    return [archive]
+  }
+  const [MODE, UID, GID, SIZE, MTIME] = [100, 108, 116, 124, 136]
+  for (const at of [MODE, UID, GID, SIZE, MTIME])
+    await t.throwsAsync(extract(changed(at, '\x81'), to, OPTIONS), { message: /corrupt header/ }, `${at}`)
+  await t.throwsAsync(extract(changed(SIZE, '4x'), to, OPTIONS), { message: /corrupt header/ })
+  t.deepEqual(readdirSync(to), [])
+  await extract(changed(SIZE, '0000000004\0 '), to, OPTIONS)
+  t.is(readFileSync(`${to}/f`, 'utf8'), 'text')
+})
+
+test('a file is extracted whole if its name is cut after a slash in the header', async t => {
+  const { list, sh, to } = setUp(t, `mkdir from/${'d'.repeat(99)}; echo text >from/${'d'.repeat(99)}/f`)
+  await extract([sh('cd from; tar -c --format=gnu d*')], to, OPTIONS)
+  t.is(list('to'), list('from'))
+})
+
 test('a directory with files is never replaced, and a link to a directory stays', async t => {
   const { sh, to } = setUp(t, 'mkdir -p from/lib to/data/base to/usr; ln -s usr to/lib; : >from/data; : >from/lib/so')
   await t.throwsAsync(extract([sh('tar -cC from data')], to, OPTIONS), { message: /cannot overwrite directory/ })

@@ -12,6 +12,9 @@ const METADATA_BYTES_MAX = 1 << 20
 /** chown(2) takes the next number for "unchanged". */
 const ID_MAX = 2 ** 32 - 2
 const MAGIC = { gzip: '\x1f\x8b', bzip2: 'BZh', xz: '\xfd7zXZ\0', zstd: '\x28\xb5\x2f\xfd' }
+const NUMBER_OFFSETS = { mode: 100, uid: 108, gid: 116, size: 124, mtime: 136 }
+/** In the first byte of a number that is binary instead of octal, an extension of GNU tar. */
+const BASE_256 = 0x80
 const PAX_KEYS = new Set(['path', 'linkpath', 'size', 'uid', 'gid', 'mtime'])
 const FILE_TYPES = new Set(['File', 'OldFile', 'ContiguousFile'])
 
@@ -77,7 +80,6 @@ function entryOf(block: Buffer, header: Header, records: ReadonlyMap<string, str
   // Old programs mark a directory only with a slash. node-tar checks for it in the field, which may be cut short.
   const isPlain = FILE_TYPES.has(header.type) || field(156, 1) === '' || field(156, 1) === '0'
   const type = !isPlain ? header.type : path.endsWith('/') ? 'Directory' : 'File'
-  const { size } = header.type === 'Directory' ? new Header(Buffer.from(block).fill(0, 0, 100)) : header
   return {
     type,
     path,
@@ -86,7 +88,7 @@ function entryOf(block: Buffer, header: Header, records: ReadonlyMap<string, str
     uid: number('uid', header.uid, 0, ID_MAX),
     gid: number('gid', header.gid, 0, ID_MAX),
     mtime: new Date(number('mtime', (header.mtime?.getTime() ?? 0) / 1000, -8e12, 8e12) * 1000),
-    sizeBytes: type === 'File' ? number('size', size, 0, Number.MAX_SAFE_INTEGER) : 0,
+    sizeBytes: type === 'File' ? number('size', header.size, 0, Number.MAX_SAFE_INTEGER) : 0,
   } as const
 }
 
@@ -113,12 +115,15 @@ async function metadata(input: Input, { size = 0 }: Header): Promise<string> {
 
 /** null: the block is no header. */
 function decode(block: Buffer): Header | null {
-  try {
-    const header = new Header(block)
-    return header.cksumValid ? header : null
-  } catch {
-    return null
-  }
+  if (block.length < BLOCK_BYTES) return null
+  const header = new Header(block)
+  if (!header.cksumValid) return null
+  // node-tar omits a number that it cannot read. Unlike GNU tar and Go, it cannot read a size with padding after a NUL.
+  const size = block.toString('latin1', NUMBER_OFFSETS.size, NUMBER_OFFSETS.mtime)
+  if (/^ *[0-7]+ *\0/.test(size)) header.size ??= Number.parseInt(size, 8)
+  const isUnreadable = (key: keyof typeof NUMBER_OFFSETS): boolean =>
+    header[key] === undefined && (key === 'size' || block[NUMBER_OFFSETS[key]]! >= BASE_256)
+  return (['mode', 'uid', 'gid', 'size', 'mtime'] as const).some(isUnreadable) ? null : header
 }
 
 async function* decompressed(input: Input): AsyncGenerator<Buffer> {
