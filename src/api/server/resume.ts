@@ -43,7 +43,7 @@ function readOrEmpty(path: string): string {
   }
 }
 
-/** What pgrep, killall and top show; Node calls itself MainThread. The command line stays as it is. */
+/** What pgrep, killall and top show; Node calls itself node-MainThread. The command line stays as it is. */
 function nameProcess(name: string): void {
   try {
     writeFileSync('/proc/self/comm', name)

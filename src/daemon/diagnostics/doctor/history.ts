@@ -145,10 +145,10 @@ export function strayedOf(netstat: string): number {
  * Threads that Node made for workers; the packet workers are by far the busiest of them.
  * @param helpers collects Node's own threads, which last as long as the process and need not be read again
  */
-function workersOf(directory: string, helpers: Set<string>): Map<string, number> {
+export function workersOf(directory: string, helpers: Set<string>): Map<string, number> {
   return new Map(listOrEmpty(directory).filter(thread => !helpers.has(thread)).flatMap(thread => {
     const [, name = '', rest = ''] = /^\d+ \((.*)\) (.*)/.exec(readOrEmpty(`${directory}/${thread}/stat`)) ?? []
-    if (/^(?:V8Worker|libuv-worker|DelayedTask|SignalInspector)/.test(name)) helpers.add(thread)
+    if (/^(?:node-V8Worker|libuv-worker|DelayedTask|SignalInspector)/.test(name)) helpers.add(thread)
     if (name !== 'WorkerThread') return []
     const fields = rest.split(' ')
     return [[thread, (Number(fields[11]) + Number(fields[12])) * TICK_MS] as const]
