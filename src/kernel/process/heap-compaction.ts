@@ -1,6 +1,6 @@
-// Compacts the main thread's heap after it has grown, while the daemon is idle. V8 does so itself only a few seconds after the start,
-// before most garbage exists, and after a growth of 10 MB. Its flags for this are no alternative: they apply to the
-// packet workers too, and they make V8 reject the compiled code of Node's own modules, which slows every start.
+// Compacts the main thread's heap after it has grown, while the daemon is idle. V8 does so itself only 30 seconds after
+// the start, and after a growth of 10 MB. Its flags for this are no alternative: they apply to the packet workers too,
+// and they make V8 reject the compiled code of Node's own modules, which slows every start.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { setEnvironmentData } from 'node:worker_threads'
 import koffi from 'koffi'
