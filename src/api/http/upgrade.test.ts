@@ -1,6 +1,8 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { createServer } from '../node-http.ts'
 import { inputAfter, serveUpgrades } from './upgrade.ts'
@@ -51,4 +53,23 @@ test('reading the body fails if the client disconnects in it', async t => {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   connect(server.address().port, '127.0.0.1').end(`${headers('/', 'Content-Length: 4')}bo`).resume()
   await t.throwsAsync(body)
+})
+
+test('input arrives after a body for which Node has paused the socket', async t => {
+  const server = createServer(() => {})
+  t.teardown(() => void server.close())
+  serveUpgrades(server, async request => {
+    await nextTurn()
+    await text(request)
+    request.socket.write('101 ')
+    request.socket.end(await text(inputAfter(request).iterator({ destroyOnReturn: false })))
+  })
+  const path = `\0tapmesh-test-${randomUUID()}`
+  await once(server.listen(path), 'listening')
+  for (const bytes of [65_500, 65_536, 70_000, 100_000, 300_000]) {
+    const socket = connect(path)
+    socket.write(headers('/', `Content-Length: ${bytes}`) + 'x'.repeat(bytes))
+    await once(socket, 'readable')
+    t.is(await text(socket.end('input')), '101 input')
+  }
 })

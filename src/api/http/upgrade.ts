@@ -28,6 +28,8 @@ export function serveUpgrades(server: Server, listener: RequestListener): void {
     }
     response.on('finish', () => socket.destroySoon())
     socket.on('timeout', () => socket.destroy()).on('drain', () => response.emit('drain'))
+    // If Node has paused the socket for a large body, it does not restart it. An empty chunk makes the socket read again.
+    if (input !== socket) request.on('end', () => socket.readableEnded || socket.push(Buffer.alloc(0)))
     // Node does this only for other requests.
     socket.on('close', () => {
       if (!request.complete) request.destroy(new Error('the client disconnected'))
