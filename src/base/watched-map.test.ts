@@ -21,3 +21,11 @@ test('an index follows entries that are added, moved, left out and deleted', t =
   map.set('a', 4).set('b', -1).delete('c')
   t.deepEqual(groups(), [{}, { a: 4 }])
 })
+
+test('an entry that getOrInsert adds is reported once', t => {
+  const map = new WatchedMap<number>()
+  const changes = []
+  map.watch((key, after) => changes.push([key, after]))
+  t.deepEqual([map.getOrInsert('a', 1), map.getOrInsert('a', 2), map.getOrInsertComputed('b', () => 3)], [1, 1, 3])
+  t.deepEqual(changes, [['a', 1], ['b', 3]])
+})

@@ -39,7 +39,7 @@ export class WatchedMap<V, K = string> extends Map<K, V> {
         group.delete(key)
         if (group.size === 0) groups.delete(from)
       }
-      if (to !== null) groups.set(to, (groups.get(to) ?? new Map<K, V>()).set(key, after!))
+      if (to !== null) groups.getOrInsertComputed(to, () => new Map()).set(key, after!)
     })
     return group => groups.get(group) ?? EMPTY
   }
@@ -63,6 +63,16 @@ export class WatchedMap<V, K = string> extends Map<K, V> {
     const before = { ...value }
     Object.assign(value, patch)
     for (const watcher of this.#watchers) watcher(key, value, before)
+  }
+
+  override getOrInsert(key: K, value: V): V {
+    return this.getOrInsertComputed(key, () => value)
+  }
+
+  /** The inherited method does not call set(). */
+  override getOrInsertComputed(key: K, compute: (key: K) => V): V {
+    if (!this.has(key)) this.set(key, compute(key))
+    return this.get(key)!
   }
 
   override delete(key: K): boolean {

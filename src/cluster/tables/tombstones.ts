@@ -55,7 +55,7 @@ export class Tombstones {
     const filed = { entry, row: entry.row, second, turn: CUTTING_TURNS.recent[this.#rankOf(entry.row)] }
     this.#filed.set(entry, filed)
     this.#cuttingOrder.add(filed)
-    this.#bySecond.set(second, (this.#bySecond.get(second) ?? new Set<Entry>()).add(entry))
+    this.#bySecond.getOrInsertComputed(second, () => new Set()).add(entry)
   }
 
   delete(entry: Entry): void {

@@ -12,10 +12,8 @@ const cache = new WeakMap<ServiceFact, Map<string, readonly string[]>>()
 
 /** A name that depends on the task or the node is filled with sample values, so no node has that volume. */
 export function volumeNamesOf(service: ServiceFact, slot: string): readonly string[] {
-  const bySlot = cache.get(service) ?? new Map<string, readonly string[]>()
-  cache.set(service, bySlot)
-  if (!bySlot.has(slot)) bySlot.set(slot, volumeNamesOn(service, slot))
-  return bySlot.get(slot)!
+  const bySlot = cache.getOrInsertComputed(service, () => new Map())
+  return bySlot.getOrInsertComputed(slot, () => volumeNamesOn(service, slot))
 }
 
 /** @param node also fills in names that depend on the node */

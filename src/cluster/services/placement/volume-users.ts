@@ -70,7 +70,7 @@ export function volumeUsers(facts: ClusterFacts): Map<VolumeFact, Set<string>> {
   for (const service of facts.services.values()) {
     for (const { copies } of usesOf(facts, service)) {
       if (copies.length > 1 && copies.every(({ storage }) => storage !== undefined)) continue
-      for (const copy of copies) users.set(copy, (users.get(copy) ?? new Set<string>()).add(service.spec.name))
+      for (const copy of copies) users.getOrInsertComputed(copy, () => new Set()).add(service.spec.name)
     }
   }
   return users

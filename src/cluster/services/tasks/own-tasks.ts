@@ -129,7 +129,7 @@ export class OwnTasks {
     const { container, service, state } = own.row
     const isKept = !isCurrent(own.row, plan.service) ? container !== null && isHistory(own, plan)
       : state === 'complete' || isHistory(own, { ended: plan.ended, isWanted: true })
-    if (isKept && container !== null) this.#jobLogs.set(service, (this.#jobLogs.get(service) ?? new Set()).add(own))
+    if (isKept && container !== null) this.#jobLogs.getOrInsertComputed(service, () => new Set()).add(own)
     return isKept
   }
 

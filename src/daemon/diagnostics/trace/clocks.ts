@@ -46,10 +46,7 @@ export class ClockOffsets {
     if (from === to) return
     this.#nowMs = nowMs
     if (nowMs - this.#solvedMs > SOLVED_MS) this.#offsets = null
-    const byReceiver = this.#samples.get(from) ?? new Map<string, Samples>()
-    this.#samples.set(from, byReceiver)
-    const samples = byReceiver.get(to) ?? []
-    byReceiver.set(to, samples)
+    const samples = this.#samples.getOrInsertComputed(from, () => new Map()).getOrInsert(to, [])
     const ms = receivedMs - sentMs - DRIFT * nowMs
     const at = samples.findIndex(other => ms < other)
     if (at < 0 && samples.length >= KEPT_MAX) return

@@ -256,7 +256,7 @@ function hasOutsidePeer({ peers }: PolicyRule): boolean {
 /** The table is planned in every pass of the reconciler, and policies are immutable. */
 function memoized<K extends object, V>(compute: (key: K) => V): (key: K) => V {
   const values = new WeakMap<K, V>()
-  return key => values.get(key) ?? values.set(key, compute(key)).get(key)!
+  return key => values.getOrInsertComputed(key, compute)
 }
 
 /** A policy with named ports has other rules for each pod, under one name. */

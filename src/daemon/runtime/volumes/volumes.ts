@@ -48,7 +48,7 @@ export class Volumes {
       if (after?.name === before?.name && after?.mounts === before?.mounts) return
       for (const name of before === undefined ? [] : volumesOf(before)) this.#release(name, before!.name)
       for (const name of after === undefined ? [] : volumesOf(after)) {
-        this.#users.set(name, (this.#users.get(name) ?? new Set<string>()).add(after!.name))
+        this.#users.getOrInsertComputed(name, () => new Set()).add(after!.name)
       }
     })
   }

@@ -43,7 +43,7 @@ export class DisplacedEndpoints<Row extends EndpointRow & Readonly<{ hidden: boo
   }
 
   #note(key: string, row: EndpointRow): void {
-    this.#atRisk.set(placeOf(row), (this.#atRisk.get(placeOf(row)) ?? new Set<string>()).add(key))
+    this.#atRisk.getOrInsertComputed(placeOf(row), () => new Set()).add(key)
   }
 
   #isTaken({ address, network }: EndpointRow): boolean {
