@@ -11,7 +11,8 @@ import { Running } from '../harness/running.ts'
 import { until, within } from '../harness/wait.ts'
 import { makeRoot } from './debian-root.ts'
 
-const PACKAGES = ['systemd', 'systemd-sysv', 'iproute2', 'iputils-ping', 'nftables', 'curl', 'crun', 'busybox-static']
+const PACKAGES = ['systemd', 'systemd-sysv', 'iproute2', 'iputils-ping', 'nftables', 'curl', 'crun', 'busybox-static',
+  'libatomic1']
 const BOOT = join(import.meta.dirname, 'boot-host.sh')
 const COMMAND_TIMEOUT_MS = 180_000
 /** Longer than the TimeoutStopSec of the units together. */
