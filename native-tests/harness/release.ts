@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
+import { packagesOf } from '../../src/base/release-packages.test-kit.ts'
 import { ROOT } from './lab.ts'
 
 /** Their commits. */
@@ -34,12 +35,6 @@ const LAB_DEADLINES = { 'scripts/lab.d/daemons': ['daemon_answers_seconds', 'dae
 const LAB_DEADLINE_FACTOR = 5
 
 const BUILD_TIMEOUT_MS = 600_000
-
-/** The node_modules for an unpacked release. scripts/setup installs those of the releases that run on Node 24. */
-export function packagesOf(tree: string): string {
-  const { engines } = JSON.parse(readFileSync(join(tree, 'package.json'), 'utf8'))
-  return join(ROOT, engines.node === '>=24' ? 'node_modules/.node-24' : '', 'node_modules')
-}
 
 /** scripts/test provides one directory for all jobs of a run. */
 function treesDirectory(): string {
