@@ -1,11 +1,10 @@
 // What scripts/test counts: tests, not assertions, whatever the runners print around them. And that
 // scripts/setup, which it calls first, does nothing when everything is installed.
-import { readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { filesIn, ROOT } from '../../scripts/conventions/files.ts'
 import { exec } from '../../src/base/exec.ts'
-import { hidingPrefix, isManual } from '../../scripts/test.d/manual.ts'
+import { Hiding } from '../../scripts/test.d/hiding.ts'
 import { failuresText, judgeSkip } from '../../scripts/test.d/report.ts'
 import { TapReader } from '../../scripts/test.d/tap.ts'
 import type { Result, Style } from '../../scripts/test.d/tap.ts'
@@ -174,11 +173,22 @@ t.test('wrong words are answered with usage and exit code 2', async t => {
   }
 })
 
-t.test('a job without the manual can read exactly the files that its recorded pass depends on', async t => {
-  const paths = filesIn()
-  const script = 'for path; do if { : <"$path"; } 2>/dev/null; then echo "$path"; fi; done'
-  const { stdout } = await exec(['env', '-C', ROOT, ...hidingPrefix(ROOT, paths)!, 'bash', '-c', script, 'bash', ...paths],
-    DEADLINE_MS)
-  t.same(stdout.trim().split('\n'), paths.filter(path => !isManual(path)))
-  t.match(readFileSync(join(ROOT, 'README.md'), 'utf8'), 'tapmesh', 'other processes still see it')
+t.test('a job can read exactly the files that its recorded pass depends on', async t => {
+  const directory = t.testdir({
+    views: {},
+    tree: { 'README.md': 'a', 'LICENSE': 'b', 'bin': { run: 'c' }, 'src': { 'a.ts': 'd', 'in': { 'a b.test.ts': 'e' } } },
+  })
+  const [root, views] = [join(directory, 'tree'), join(directory, 'views')]
+  const paths = ['LICENSE', 'README.md', 'bin/run', 'src/a.ts', 'src/in/a b.test.ts']
+  const hiding = Hiding.open(root, paths, views)!
+  const script = 'for path; do [ -e "$path" ] || echo "lost $path"; cat "$path" 2>/dev/null; done'
+  const readWith = async (prefix: readonly string[]) =>
+    (await exec(['env', '-C', root, ...prefix, 'bash', '-c', script, 'bash', ...paths], DEADLINE_MS)).stdout
+  for (const [readable, expected] of [[['LICENSE', 'bin/run', 'src/a.ts'], 'bcd'], [[], ''], [paths, 'bacde']]) {
+    using view = hiding.viewOf(readable)
+    t.equal(await readWith(view.prefix), expected)
+    t.equal(await readWith([]), 'bacde', 'other processes still see all files')
+  }
+  t.same(readdirSync(views).filter(name => name.startsWith('view-')), [])
+  t.equal(Hiding.open(root, paths, '/proc/self'), null, 'nothing is hidden where no links can be made')
 })

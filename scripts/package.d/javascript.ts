@@ -13,10 +13,10 @@ import { writeLibraryModules } from './library-modules.ts'
 const ROOT = join(import.meta.dirname, '..', '..')
 const SRC = join(ROOT, 'src')
 /**
- * For tests, for the type checker, for docs/openapi.json; the source of an array of octets, and that of the page's
+ * For tests, for contributors, for the type checker, for docs/openapi.json; the source of an array of octets, and that of the page's
  * script.
  */
-const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.(?:ts|py)$|\\.d\\.ts$|\\.wat$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
+const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.(?:ts|py)$|\\.d\\.ts$|\\.(?:md|wat)$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
   + '^tsconfig\\.json$|^daemon/(?:\\w+/)*view(?:s|-parts)\\.ts$|(?:^|/)(?:simulation/|vectors[/.])')
 /** Beside the JavaScript of a tree are the packages that were made of it. */
 const PACKAGES = 'packages'

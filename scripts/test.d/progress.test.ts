@@ -15,13 +15,16 @@ function setUp(t) {
   }
   edit('source', 'one')
   const open = () => new Progress(join(root, 'progress'), () => digestsOfTree(root, [...paths]))
-  return { root, edit, open, passed: () => ['x/a', 'x/b', 'c'].filter(job => open().hasPassed(job)) }
+  const inputsOf = (job: string) => [...paths].filter(path => job !== 'x/a' || path !== 'CHANGELOG.md')
+  const pass = (job: string, progress = open()) => progress.recordPass(job, inputsOf(job))
+  const passed = () => ['x/a', 'x/b', 'c'].filter(job => open().hasPassed(job, inputsOf(job)))
+  return { root, edit, open, pass, passed }
 }
 
 test('a later run sees the jobs whose last run passed', t => {
-  const { open, passed } = setUp(t)
-  for (const [job, hasPassed] of [['x/a', true], ['x/b', true], ['c', false], ['x/b', false]])
-    open().record(job, hasPassed)
+  const { open, pass, passed } = setUp(t)
+  for (const job of ['x/a', 'x/b']) pass(job)
+  for (const job of ['c', 'x/b']) open().forget(job)
   t.deepEqual(passed(), ['x/a'])
 })
 
@@ -32,19 +35,19 @@ for (const [name, change] of Object.entries({
 })) {
   test(`no pass counts after ${name}`, t => {
     const tree = setUp(t)
-    tree.open().record('c', true)
+    tree.pass('c')
     change(tree)
     t.deepEqual(tree.passed(), [])
   })
 }
 
 test('a file that git ignores, such as the result of a benchmark, is no change', t => {
-  const { root, edit, open, passed } = setUp(t)
+  const { root, edit, pass, passed } = setUp(t)
   execFileSync('git', ['init', '--quiet', root])
   edit('.gitignore', '*.json\n')
   edit('tracked.json', 'one')
   execFileSync('git', ['-C', root, 'add', '--force', 'tracked.json'])
-  open().record('c', true)
+  pass('c')
   edit('result.json', '')
   t.deepEqual(passed(), ['c'])
   edit('tracked.json', 'two')
@@ -54,24 +57,33 @@ test('a file that git ignores, such as the result of a benchmark, is no change',
   t.deepEqual(passed(), [])
 })
 
-test('a change of the manual discards only the passes of the jobs that could read it', t => {
-  const { edit, open, passed } = setUp(t)
+test('a change discards only the passes of the jobs that could read the file', t => {
+  const { edit, pass, passed } = setUp(t)
   edit('CHANGELOG.md', 'one')
-  open().record('x/a', true, 'withoutManual')
-  open().record('x/b', true)
+  pass('x/a')
+  pass('x/b')
   edit('CHANGELOG.md', 'two')
   t.deepEqual(passed(), ['x/a'])
   edit('source', 'two')
   t.deepEqual(passed(), [])
 })
 
-test('a job that ends while the tree is changed does not count', t => {
+test('a pass from which nothing was hidden counts until any file changes', t => {
   const { edit, open, passed } = setUp(t)
+  edit('CHANGELOG.md', 'one')
+  open().recordPass('x/a', ['source', 'CHANGELOG.md'])
+  t.deepEqual(passed(), ['x/a'])
+  edit('CHANGELOG.md', 'two')
+  t.deepEqual(passed(), [])
+})
+
+test('a job that ends while the tree is changed does not count', t => {
+  const { edit, open, pass, passed } = setUp(t)
   const progress = open()
-  progress.record('x/a', true)
+  pass('x/a', progress)
   t.false(progress.hasTreeChanged())
   edit('source', 'two')
-  progress.record('x/b', true)
+  pass('x/b', progress)
   t.true(progress.hasTreeChanged())
   edit('source', 'one')
   t.deepEqual(passed(), ['x/a'])

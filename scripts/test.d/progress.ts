@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isManual } from './manual.ts'
+import { isDeepStrictEqual } from 'node:util'
 
 /** Benchmarks and captures leave files that git ignores. An exported tree has no ignored files. */
 function withoutIgnored(root: string, paths: readonly string[]): string[] {
@@ -14,15 +14,15 @@ function withoutIgnored(root: string, paths: readonly string[]): string[] {
   return paths.filter(path => !ignored.has(path))
 }
 
-/** Of the whole tree, and of what a job can read while the manual is hidden. */
-export type Digests = Readonly<{ whole: string; withoutManual: string }>
+/** By path: a digest of the name, mode and content of each file. */
+export type Digests = ReadonlyMap<string, string>
 
 export function digestsOfTree(root: string, paths: readonly string[]): Digests {
-  const isExecutable = (path: string): boolean => (statSync(join(root, path)).mode & 0o100) !== 0
-  const files = withoutIgnored(root, paths)
-    .map(path => [path, isExecutable(path), hash('sha256', readFileSync(join(root, path)))] as const)
-  const digestOf = (some: typeof files): string => hash('sha256', JSON.stringify(some))
-  return { whole: digestOf(files), withoutManual: digestOf(files.filter(([path]) => !isManual(path))) }
+  const digestOf = (path: string): string => {
+    const isExecutable = (statSync(join(root, path)).mode & 0o100) !== 0
+    return JSON.stringify([path, isExecutable, hash('sha256', readFileSync(join(root, path)))])
+  }
+  return new Map(withoutIgnored(root, paths).map(path => [path, digestOf(path)]))
 }
 
 /** Each job that has passed has a file with the digest of what it could read, so several shards can run in one checkout. */
@@ -37,20 +37,30 @@ export class Progress {
     this.#digests = readDigests()
   }
 
-  hasPassed(job: string): boolean {
-    return existsSync(this.#fileOf(job))
-      && Object.values(this.#digests).includes(readFileSync(this.#fileOf(job), 'utf8'))
+  /** A pass with the whole tree also counts, because not every machine can hide files. */
+  hasPassed(job: string, inputs: readonly string[]): boolean {
+    if (!existsSync(this.#fileOf(job))) return false
+    const recorded = readFileSync(this.#fileOf(job), 'utf8')
+    return recorded === this.#digestOf(inputs) || recorded === this.#digestOf([...this.#digests.keys()])
   }
 
-  /** The manual always counts here: replacing a page removes the mount that hides it from a running job. */
+  /** Hidden files also count here: replacing one can remove the mount that hides it from a running job. */
   hasTreeChanged(): boolean {
-    return this.#readDigests().whole !== this.#digests.whole
+    return !isDeepStrictEqual(this.#readDigests(), this.#digests)
   }
 
-  record(job: string, hasPassed: boolean, readable: keyof Digests = 'whole'): void {
+  recordPass(job: string, readable: readonly string[]): void {
+    if (this.hasTreeChanged()) return
     mkdirSync(this.#directory, { recursive: true })
-    if (hasPassed && !this.hasTreeChanged()) writeFileSync(this.#fileOf(job), this.#digests[readable])
-    else rmSync(this.#fileOf(job), { force: true })
+    writeFileSync(this.#fileOf(job), this.#digestOf(readable))
+  }
+
+  forget(job: string): void {
+    rmSync(this.#fileOf(job), { force: true })
+  }
+
+  #digestOf(paths: readonly string[]): string {
+    return hash('sha256', paths.map(path => this.#digests.get(path) ?? '').join(''))
   }
 
   #fileOf(job: string): string {

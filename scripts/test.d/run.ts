@@ -1,14 +1,15 @@
 // Entry of scripts/test: plans the run, installs what it needs, runs it, and ends with one line of totals.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../../src/base/errors.ts'
 import { filesIn, read } from '../conventions/files.ts'
 import { newCoverageDirectory, reportCoverage } from './coverage.ts'
+import { Hiding } from './hiding.ts'
+import { Inputs } from './inputs.ts'
 import { allJobs, hasGuest, type Job } from './jobs.ts'
 import { newRunDirectory, shownPath } from './logs.ts'
-import { hidingPrefix, needsManual } from './manual.ts'
 import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
 import { planOf } from './plan.ts'
@@ -38,9 +39,10 @@ function installFor(jobs: readonly Job[], { kernel }: Options): void {
   if (status !== 0) process.exit(status === 2 ? 2 : 1)
 }
 
-/** Where the jobs share the trees of earlier releases. Node strips no types below node_modules, which has the cache. */
-function newReleasesDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-releases-'))
+/** It is removed when this process exits. */
+function newDirectory(parent: string, prefix: string): string {
+  mkdirSync(parent, { recursive: true })
+  const directory = mkdtempSync(join(parent, prefix))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   return directory
 }
@@ -52,8 +54,9 @@ async function environmentFor(jobs: readonly Job[], { kernel, scope }: Options,
     : { ...common, TAPMESH_SIZE: scope === 'soak' ? 'soak' : 'full' }
   const native: Record<string, string> = { ...sized }
   if (jobs.some(({ kind }) => kind === 'native')) {
-    // A guest has its own /tmp.
-    if (kernel === null) native['RELEASE_TREES'] = newReleasesDirectory()
+    // The jobs share the trees of earlier releases. Node strips no types below node_modules, which has the cache. A guest
+    // has its own /tmp.
+    if (kernel === null) native['RELEASE_TREES'] = newDirectory(tmpdir(), 'tapmesh-releases-')
     // Coverage needs the source files.
     if (coverage === null) native['PACKAGED_TREE'] = await buildPackagedTree()
   }
@@ -88,11 +91,13 @@ function titleOf({ filters, kernel, scope, shard, stages }: Options): string {
 
 async function main(options: Options): Promise<number> {
   for (const note of options.notes) console.error(`test: note: ${note}`)
-  const planned = planOf(allJobs(filesIn(), read), options)
+  const paths = filesIn()
+  const inputs = new Inputs(paths, read)
+  const planned = planOf(allJobs(paths, read), options)
   const progress = options.scope === 'release'
     ? new Progress(join(CACHE, 'passed-jobs'), () => digestsOfTree(ROOT, filesIn()))
     : null
-  const jobs = planned.filter(({ name }) => !(options.resumes && progress!.hasPassed(name)))
+  const jobs = planned.filter(job => !(options.resumes && progress!.hasPassed(job.name, inputs.of(job))))
   if (options.resumes) console.log(`resuming: ${countText(planned.length - jobs.length, 'job')} passed on these files`)
   const title = titleOf(options)
   console.log(`${title}: ${planText(jobs)}`)
@@ -105,20 +110,20 @@ async function main(options: Options): Promise<number> {
   const coverage = options.hasCoverage ? newCoverageDirectory() : null
   const envOf = await environmentFor(jobs, options, coverage)
   const logDirectory = newRunDirectory()
-  const hiding = progress === null ? null : hidingPrefix(ROOT, filesIn())
-  const withoutManual = new Set(hiding === null ? [] : jobs.filter(job => !needsManual(job, read)))
-  const prefixOf = (job: Job): string[] => withoutManual.has(job) ? hiding! : []
+  const hiding = progress === null ? null : Hiding.open(ROOT, paths, newDirectory(CACHE, 'views-'))
+  const viewOf: Run['viewOf'] = job => hiding?.viewOf(inputs.of(job))
   const reports: JobReport[] = []
   const onJob = (report: JobReport): void => {
     reports.push(report)
-    progress?.record(report.job.name, reports.filter(({ job }) => job === report.job).every(hasPassed),
-      withoutManual.has(report.job) ? 'withoutManual' : 'whole')
+    const { job } = report
+    if (!reports.filter(one => one.job === job).every(hasPassed)) progress?.forget(job.name)
+    else progress?.recordPass(job.name, hiding === null ? paths : inputs.of(job))
   }
   // An earlier pass must not outlast a run that fails and is then killed.
-  for (const { name } of jobs) progress?.record(name, false)
+  for (const { name } of jobs) progress?.forget(name)
   // A second signal ends the run without a summary.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, interrupt)
-  const outcome = await runRounds(jobs, { options, logDirectory, envOf, prefixOf, onJob })
+  const outcome = await runRounds(jobs, { options, logDirectory, envOf, viewOf, onJob })
   if (coverage !== null && !isInterrupted()) await reportCoverage(coverage)
 
   const results = reports.flatMap(report => report.results)

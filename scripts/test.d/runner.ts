@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { runChecks } from './checks.ts'
 import { openCpuMeter } from './cpu-meter.ts'
+import type { View } from './hiding.ts'
 import { hasGuest, type Job, runsFirst } from './jobs.ts'
 import { newJobDirectory, shownPath } from './logs.ts'
 import { runNative } from './native.ts'
@@ -24,7 +25,8 @@ export type Run = Readonly<{
   options: Options
   logDirectory: string
   envOf: (job: Job) => Readonly<Record<string, string>>
-  prefixOf: (job: Job) => readonly string[]
+  /** Undefined if the run hides no files. */
+  viewOf: (job: Job) => View | undefined
   onJob: (report: JobReport) => void
 }>
 
@@ -48,17 +50,18 @@ function start(job: Job, context: JobContext, options: Options): Promise<FileTim
   return runNative(job.files, { ...context, timeoutSeconds, kernel: options.kernel })
 }
 
-async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options, prefixOf }: Run): Promise<void> {
+async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options, viewOf }: Run): Promise<void> {
   if (isInterrupted()) return
   const startMs = performance.now()
   const logDirectory = newJobDirectory(runDirectory, job.name)
   const isLongRun = options.scope === 'release' || options.scope === 'soak'
   const isStrict = process.env['CI'] === 'true' || isLongRun
   const meter = isLongRun ? openCpuMeter() : null
+  using view = viewOf(job)
   const results: Result[] = []
   const times = await start(job, {
     env: { ...envOf(job), TEST_LOGS: logDirectory },
-    prefix: [...meter?.prefix ?? [], ...prefixOf(job)],
+    prefix: [...meter?.prefix ?? [], ...view?.prefix ?? []],
     logFile: join(logDirectory, 'output.log'),
     onResult: found => {
       const result = isStrict ? judgeSkip(found) : found
@@ -72,8 +75,11 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
   if (isInterrupted() && results.every(({ outcome }) => outcome !== 'failed')) {
     results.push({ name: job.name, outcome: 'failed', text: 'interrupted' })
   }
-  console.log(`  ${job.name}: ${totals(results)} (${durationText((performance.now() - startMs) / 1000)})`)
-  onJob({ job, results, times, cpuSeconds: meter?.readSeconds() ?? null, logDirectory })
+  const cpuSeconds = meter?.readSeconds() ?? null
+  const elapsed = durationText((performance.now() - startMs) / 1000)
+  const cpu = cpuSeconds === null ? '' : `; CPU ${durationText(cpuSeconds)}`
+  console.log(`  ${job.name}: ${totals(results)} (${elapsed}${cpu})`)
+  onJob({ job, results, times, cpuSeconds, logDirectory })
 }
 
 /**
