@@ -1,5 +1,7 @@
 // Attaching to a task's terminal through the real server and client.
 import { request } from 'node:http'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
@@ -97,6 +99,17 @@ test.serial('a detaching client does not wait indefinitely for a task that reads
   connection.close()
   t.deepEqual(await Array.fromAsync(connection.output()), [])
   reads.resolve()
+})
+
+test('a client that omits "connection: upgrade" gets the output, as in 0.4.0', async t => {
+  const { socketPath } = await serving(t, (_, client) => {
+    setImmediate(() => client.ended({ exitCode: 7, state: 'exited', error: null }))
+    return { input: async () => {}, endInput() {}, resize() {}, leave() {} }
+  })
+  const socket = connect(socketPath)
+  socket.write('POST /v1/tasks/shell/attach HTTP/1.1\r\nhost: tapmesh\r\nconnection: close\r\n'
+    + 'upgrade: tapmesh-attach\r\n\r\n')
+  t.regex(await text(socket), /^HTTP\/1.1 101 [^]*"exitCode":7/)
 })
 
 test('refusals are ordinary HTTP responses', async t => {

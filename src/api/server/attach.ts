@@ -15,11 +15,12 @@ const STOP_MS = 500
 /** @throws the daemon's error, before the connection is upgraded */
 export async function attach(join: (client: AttachedClient) => TaskStdio, { request, signal }: Exchange,
 ): Promise<void> {
-  const input = inputAfter(request)
-  if (input === null || request.headers.upgrade !== ATTACH_PROTOCOL) {
+  if (request.headers.upgrade !== ATTACH_PROTOCOL) {
     throw new UsageError(`attach requires the headers "connection: upgrade" and "upgrade: ${ATTACH_PROTOCOL}"`)
   }
   const { socket } = request
+  // Without "connection: upgrade", a client can only receive: Node would parse its frames as the next request.
+  const input = inputAfter(request) ?? socket
   const client = new SocketClient(socket)
   const stdio = join(client)
   const stop = (): void => client.close(STOP_MS)
