@@ -5,7 +5,7 @@ import type { Subject } from '../tunnel/subjects.ts'
 import type { Platform } from './deployment.ts'
 
 /** The newest known releases. Debian's stable releases have much older and slower ones. */
-const NEWEST: Readonly<Record<string, string>> = { nebula: '1.11.1', 'wireguard-go': '0.0.20250522' }
+const NEWEST: Readonly<Record<string, string>> = { nebula: '1.12.0', 'wireguard-go': '0.0.20250522' }
 
 export const PEER_PLATFORMS: readonly Platform[] = [nebula, wireguardGo].map(directly)
 

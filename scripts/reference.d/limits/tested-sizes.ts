@@ -11,7 +11,7 @@ const SIZES = [
     `${source(`${SIMULATIONS}/many-nodes.simulation.long.test.ts`)} with \`TAPMESH_NODES=500\``,
     'Simulated, without CPU limits. Only lost tasks are replaced. In an update, a node sends 25 kB for each replaced task.'],
   ['50,000 tasks with a network and a published port', source(`${SIMULATIONS}/large.simulation.long.test.ts`),
-    'Simulated. After six updates, the tables have 398,000 rows and take about 310 MB on each node.'],
+    'Simulated. From the second update on, the tables have 398,000 rows and take about 310 MB on each node.'],
   ['1,000 tasks on one node', '[`bench/daemon tasks`](../../bench/README.md#benchdaemon)',
     'One service starts them, while the benchmark times other commands.'],
   ['30 services of 10 tasks', source('native-tests/services/many-services.long.test.ts'),
@@ -33,8 +33,8 @@ const SIZES = [
 export const TESTED_SIZES: readonly string[] = [
   'These sizes have run in a test or a benchmark, with real daemons and a real kernel unless the row states otherwise.',
   table(['Size', 'Test or benchmark', 'What it shows'], SIZES),
-  'Two cores are too few for 50 real daemons: all join, but they then use all CPU time, and keep suspecting up to a quarter of\n'
-  + 'their peers. 500 nodes with 50,000 tasks have never run together. By the figures above, replacing all those tasks would\n'
-  + 'cost each node about 1.3 GB of traffic, and at least 11 minutes of CPU time. See also\n'
+  'Two cores are too few for a [lab](lab.md) of 50 nodes: all daemons join, but they then use all CPU time, and keep suspecting\n'
+  + 'some of their peers. 500 nodes with 50,000 tasks have never run together. By the figures above, replacing all those tasks\n'
+  + 'would cost each node about 1.3 GB of traffic, and at least 11 minutes of CPU time. See also\n'
   + '[what grows with a cluster](../explanation/cluster.md#size).',
 ]

@@ -1,6 +1,7 @@
 // The tables hold 50,000 tasks with a network and a published port, however often those are replaced.
 // alone: it reports the memory and CPU time of its process
 import test from 'ava'
+import { soakSized } from '../../../base/sizes.test-kit.ts'
 import { TOMBSTONES_MAX } from '../../tables/expiry.ts'
 import { ROWS_MAX } from '../../tables/replica.ts'
 import { HISTORY_TOTAL_MAX } from '../placement/restarts.ts'
@@ -9,7 +10,8 @@ import { LargeCluster } from './large-cluster.test-kit.ts'
 const WORKERS = 50
 const REPLICAS = 1000
 const TASKS = WORKERS * REPLICAS
-const UPDATES = 6
+/** The second one fills the history and the tombstones, so the third shows whether the tables still grow. */
+const UPDATES = soakSized(3, 6)
 const ROUNDS_MAX = 20
 
 const cluster = new LargeCluster(WORKERS)
