@@ -3,7 +3,8 @@ import { Inputs } from './inputs.ts'
 import { allJobs } from './jobs.ts'
 
 const PRODUCT = { 'src/errors.ts': "const HINT = 'see docs/reference/limits.md'", 'scripts/lab': '' }
-const MANUAL = { 'README.md': '', 'src/README.md': '', 'docs/openapi.json': '', 'bench/results/apps.json': '' }
+const MANUAL = { 'README.md': '', 'src/README.md': '', 'docs/openapi.json': '', 'bench/results/apps.json': '',
+  'native-tests/documents/sequels/a.txt': '' }
 const OTHERS = {
   'src/b.test.ts': '',
   'src/clock.test-kit.ts': '',

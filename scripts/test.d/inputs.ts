@@ -7,8 +7,8 @@ import { isIn, isNative } from './sets.ts'
 /** What one file of test code names outside of its comments. */
 type Mentions = Readonly<{ paths: readonly string[]; needsManual: boolean; buildsPackage: boolean }>
 
-/** The figures of the manual come from bench/results. */
-const MANUAL = /\.md$|^(?:docs|bench\/results)\//
+/** With the sources of its figures, and the sequels of its examples. */
+const MANUAL = /\.md$|^(?:docs|bench\/results|native-tests\/documents\/sequels)\//
 const TEST = /\.test(?:-kit)?\.ts$/
 /** Its tests share programs and data, some of which they find by listing a directory. */
 const SUBJECT = /^(?:native-tests\/[^/]+|bench|vagrant)\//
