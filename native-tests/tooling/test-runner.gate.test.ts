@@ -1,7 +1,10 @@
 // What scripts/test counts: tests, not assertions, whatever the runners print around them. And that
 // scripts/setup, which it calls first, does nothing when everything is installed.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
 import { Hiding } from '../../scripts/test.d/hiding.ts'
@@ -191,4 +194,17 @@ t.test('a job can read exactly the files that its recorded pass depends on', asy
   }
   t.same(readdirSync(views).filter(name => name.startsWith('view-')), [])
   t.equal(Hiding.open(root, paths, '/proc/self'), null, 'nothing is hidden where no links can be made')
+})
+
+t.test('a process that outlives its job can still run the scripts that remove a lab', async t => {
+  const directory = t.testdir({ views: {}, tree: { scripts: { 'lab': 'down', 'a.test.ts': 'hidden' } } })
+  const root = join(directory, 'tree')
+  const hiding = Hiding.open(root, ['scripts/a.test.ts', 'scripts/lab'], join(directory, 'views'))!
+  const view = hiding.viewOf(['scripts/lab'])
+  const [program, ...words] = [...view.prefix, 'sh', '-c', 'echo; read -r _; cat scripts/a.test.ts scripts/lab']
+  const guard = spawn(program, words, { cwd: root })
+  await once(guard.stdout, 'readable')
+  view[Symbol.dispose]()
+  guard.stdin.end()
+  t.equal(await text(guard.stdout), '\ndown')
 })

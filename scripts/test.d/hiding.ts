@@ -10,7 +10,8 @@ export type View = Disposable & Readonly<{
 
 const MOUNT = 'while [ "$1" != -- ]; do mount --bind "$0/$1" "$1"; shift; done; shift; exec "$@"'
 
-const topOf = (path: string): string => path.split('/', 1)[0]!
+/** scripts/ itself stays, because the lab of a killed test is removed after its job has ended, and so after its view. */
+const mountPointOf = (path: string): string => path.startsWith('scripts/') ? path : path.split('/', 1)[0]!
 
 export class Hiding {
   readonly #root: string
@@ -42,15 +43,16 @@ export class Hiding {
 
   viewOf(readable: readonly string[]): View {
     const shown = new Set(readable)
-    const tops = new Set(this.#paths.filter(path => !shown.has(path)).map(topOf))
+    const mountPoints = new Set(this.#paths.filter(path => !shown.has(path)).map(mountPointOf))
+    const covered = this.#paths.filter(path => mountPoints.has(mountPointOf(path)))
     const view = mkdtempSync(join(this.#directory, 'view-'))
-    for (const [parent, paths] of Map.groupBy(this.#paths.filter(path => tops.has(topOf(path))), dirname)) {
+    for (const [parent, paths] of Map.groupBy(covered, dirname)) {
       mkdirSync(join(view, parent), { recursive: true })
       for (const path of paths) linkSync(shown.has(path) ? join(this.#root, path) : this.#device, join(view, path))
     }
     return {
-      prefix: tops.size === 0 ? []
-        : ['unshare', '--mount', '--propagation', 'slave', 'sh', '-ec', MOUNT, view, ...tops, '--'],
+      prefix: covered.length === 0 ? []
+        : ['unshare', '--mount', '--propagation', 'slave', 'sh', '-ec', MOUNT, view, ...mountPoints, '--'],
       [Symbol.dispose]: () => rmSync(view, { recursive: true, force: true }),
     }
   }
