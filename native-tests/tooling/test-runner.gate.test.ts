@@ -2,7 +2,7 @@
 // scripts/setup, which it calls first, does nothing when everything is installed.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
@@ -191,9 +191,10 @@ t.test('a job can read exactly the files that its recorded pass depends on', asy
     using view = hiding.viewOf(readable)
     t.equal(await readWith(view.prefix), expected)
     t.equal(await readWith([]), 'bacde', 'other processes still see all files')
+    t.equal(statSync(join(root, 'src/a.ts')).nlink, 1, 'the files of the tree are untouched')
   }
   t.same(readdirSync(views).filter(name => name.startsWith('view-')), [])
-  t.equal(Hiding.open(root, paths, '/proc/self'), null, 'nothing is hidden where no links can be made')
+  t.equal(Hiding.open(root, paths, '/proc/self'), null, 'nothing is hidden where no device file can be made')
 })
 
 t.test('a process that outlives its job can still run the scripts that remove a lab', async t => {
