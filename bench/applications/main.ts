@@ -25,7 +25,8 @@ const TURN_SECONDS_MAX = 10
 
 const OPTIONS = {
   rows: { short: 'r', value: 'LIST', help: 'only these rows' },
-  subjects: { short: 'p', value: 'LIST', help: 'any of tapmesh, swarm, kernel, nebula, wireguard-go (default all)' },
+  subjects: { short: 'p', value: 'LIST',
+    help: 'any of tapmesh, swarm, kernel, nebula, nebula-gso, wireguard-go (default all)' },
   layouts: { short: 'l', value: 'LIST',
     help: 'separate: one core for each host; shared: all cores for both (default both)' },
   rounds: { short: 'n', value: 'N', help: 'number of deployments on new hosts (default 2)' },
@@ -104,7 +105,7 @@ await runCommand({
   summary: "run nginx, Redis and PostgreSQL over tapmesh, a model of Swarm's path, and other networks.",
   options: OPTIONS,
   notes: `Rows:\n${ROWS.map(({ key, title }) => `  ${key.padEnd(23)}${title}`).join('\n')}\n\n`
-    + 'nebula and wireguard-go have only the encrypted rows, and swarm and kernel only the others.\n\n'
+    + 'nebula, nebula-gso and wireguard-go have only the encrypted rows, and swarm and kernel only the others.\n\n'
     + 'Example: bench/apps -r http4,port-large -p tapmesh --before ../main',
 }, async values => {
   const report = await measure(planOf(values), values.tree ?? ROOT)

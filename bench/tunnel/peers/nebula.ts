@@ -9,8 +9,8 @@ const MTU = 1440
 const BUFFER_OCTETS = 8 << 20
 const AUTHORITY = ['/run/ca.crt', '/run/ca.key'] as const
 
-export const nebula: Subject = {
-  name: 'nebula',
+const subjectOf = (name: string, hasOffloads: boolean): Subject => ({
+  name,
   needs: { nebula: 'nebula', 'nebula-cert': 'nebula' },
   version: () => firstMatch(['nebula', '-version'], /Version: (\S+)/),
   async raise(hosts) {
@@ -20,21 +20,26 @@ export const nebula: Subject = {
     const daemons = await onBoth(hosts, async (host, other) => {
       await host.run(['nebula-cert', 'sign', '-ca-crt', AUTHORITY[0], '-ca-key', AUTHORITY[1], '-name', host.name,
         '-ip', `${tunnelAddress(host)}/24`, '-out-crt', '/run/host.crt', '-out-key', '/run/host.key'])
-      writeFileSync(fileIn(host, '/run/nebula.yml'), JSON.stringify(configOf(host, other)))
+      writeFileSync(fileIn(host, '/run/nebula.yml'), JSON.stringify(configOf(host, other, hasOffloads)))
       return host.start(['nebula', '-config', '/run/nebula.yml'], null, /interface is active/)
     })
     const ends = await onBoth(hosts, async host => ({ host, netns: null, address: tunnelAddress(host) }))
     return { mtu: MTU, ends, daemons }
   },
-}
+})
 
-function configOf(host: Host, other: Host): object {
+export const nebula = subjectOf('nebula', false)
+/** Nebula has had GSO and GRO since 1.12.0, but disables them by default. */
+export const nebulaGso = subjectOf('nebula-gso', true)
+
+function configOf(host: Host, other: Host, hasOffloads: boolean): object {
   const all = [{ port: 'any', proto: 'any', host: 'any' }]
   return {
     pki: { ca: AUTHORITY[0], cert: '/run/host.crt', key: '/run/host.key' },
     static_host_map: { [tunnelAddress(other)]: [`${other.address}:${PORT}`] },
-    listen: { host: host.address, port: PORT, read_buffer: BUFFER_OCTETS, write_buffer: BUFFER_OCTETS },
-    tun: { mtu: MTU },
+    listen: { host: host.address, port: PORT, read_buffer: BUFFER_OCTETS, write_buffer: BUFFER_OCTETS,
+      udp_offloads: hasOffloads },
+    tun: { mtu: MTU, use_offloads: hasOffloads },
     firewall: { inbound: all, outbound: all },
   }
 }
