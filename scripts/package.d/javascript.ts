@@ -13,8 +13,8 @@ import { writeLibraryModules } from './library-modules.ts'
 const ROOT = join(import.meta.dirname, '..', '..')
 const SRC = join(ROOT, 'src')
 /**
- * For tests, for contributors, for the type checker, for docs/openapi.json; the source of an array of octets, and that of the page's
- * script.
+ * Files for tests, contributors, the type checker and docs/openapi.json, and the sources of the WebAssembly bytes and of
+ * the page's script.
  */
 const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.(?:ts|py)$|\\.d\\.ts$|\\.(?:md|wat)$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
   + '^tsconfig\\.json$|^daemon/(?:\\w+/)*view(?:s|-parts)\\.ts$|(?:^|/)(?:simulation/|vectors[/.])')

@@ -110,7 +110,8 @@ async function main(options: Options): Promise<number> {
   const coverage = options.hasCoverage ? newCoverageDirectory() : null
   const envOf = await environmentFor(jobs, options, coverage)
   const logDirectory = newRunDirectory()
-  const hiding = progress === null ? null : Hiding.open(ROOT, paths, newDirectory(CACHE, 'views-'))
+  // After kill -9, the views are removed with the old logs.
+  const hiding = progress === null ? null : Hiding.open(ROOT, paths, newDirectory(logDirectory, 'views-'))
   const viewOf: Run['viewOf'] = job => hiding?.viewOf(inputs.of(job))
   const reports: JobReport[] = []
   const onJob = (report: JobReport): void => {
