@@ -282,8 +282,17 @@ if (process.argv[1] === 'server') {
   }, 20)
 }`
 
-t.test('an upgrade under load: tasks and their connection live through it', { skip }, async t => {
+t.test('without libatomic, dpkg refuses an upgrade before it replaces a file', { skip }, async t => {
   cpSync(packagePath('1.0.1'), join(host!.root, inHost('1.0.1')))
+  const statusPath = join(host!.root, 'var/lib/dpkg/status')
+  const status = readFileSync(statusPath, 'utf8')
+  writeFileSync(statusPath, status.replace(/^Package: libatomic1\n.*?\n\n/ms, ''))
+  t.match(await host!.run('dpkg', '-i', inHost('1.0.1')), { code: 1, stderr: 'libatomic1 is not installed' })
+  t.match(await host!.out('tapmesh', '--version'), 'tapmesh 1.0.0')
+  writeFileSync(statusPath, status)
+})
+
+t.test('an upgrade under load: tasks and their connection live through it', { skip }, async t => {
   const run = (name: string, role: string) => host!.out('tapmesh', 'run', '-d', '--name', name,
     '--network', `mynet,ip=10.0.1.${role === 'server' ? 4 : 5}`, '--',
     PACKAGED_NODE, '--input-type=module', '-e', TALK, role)
@@ -303,6 +312,28 @@ t.test('an upgrade under load: tasks and their connection live through it', { sk
   await host!.sh('touch /tmp/end')
   t.equal(await host!.out('tapmesh', 'wait', 'client'), '0')
   t.match(await host!.out('tapmesh', 'logs', 'client'), /^connected\nwhole [1-9]\d*$/)
+})
+
+t.test('with invalid settings, an upgrade fails and leaves the daemon running', { skip }, async t => {
+  const failsUntilCorrected = async (file: string) => {
+    const before = await mainPid()
+    await host!.sh(`echo 'nonsense: 1' >>${file}`)
+    t.match(await host!.run('dpkg', '-i', inHost('1.0.1')), { code: 1, stderr: 'run: dpkg --configure tapmesh' }, file)
+    t.equal(await mainPid(), before)
+    await host!.sh(`sed -i /nonsense/d ${file}; dpkg --configure tapmesh`)
+    await untilReplaced(host!, before)
+  }
+  await failsUntilCorrected('/etc/tapmesh/tapmesh.yaml')
+
+  const command = '/usr/bin/tapmesh daemon --config /run/other.yaml'
+  await host!.sh(`cp /etc/tapmesh/tapmesh.yaml /run/other.yaml; mkdir -p /run/systemd/system/${UNIT}.d
+    printf '%s\\n' [Service] ExecStart= 'ExecStart=${command}' ExecReload= 'ExecReload=${command} --check' \\
+      'ExecReload=kill -HUP $MAINPID' >/run/systemd/system/${UNIT}.d/other.conf
+    systemctl daemon-reload`)
+  configure(host!, 'unused: 1\n')
+  await failsUntilCorrected('/run/other.yaml')
+  configure(host!)
+  await host!.sh(`rm -r /run/other.yaml /run/systemd/system/${UNIT}.d; systemctl daemon-reload`)
 })
 
 t.test('an upgrade starts a daemon that has failed, but not one that was stopped', { skip }, async t => {

@@ -15,7 +15,9 @@ const relationOf = ({ debian, formerly }: ProgramNeed): string =>
   formerly === undefined ? debian : `${debian} | ${formerly.in} (<< ${formerly.before}~)`
 
 test('the Debian package depends on the required programs, and recommends the others', t => {
-  const libraries = ['libatomic1', 'libc6', 'libgcc-s1', 'libstdc++6']
+  // 0.4.0 did not need it, and dpkg checks other dependencies only after it has replaced the files.
+  t.deepEqual(relations('Pre-Depends'), ['libatomic1'])
+  const libraries = ['libc6', 'libgcc-s1', 'libstdc++6']
   // Its removal script runs ip, and the manual runs tcpdump.
   const isDependency = (need: ProgramNeed) => need.isRequired === true || need === PROGRAMS.ip
   t.deepEqual(relations('Depends').sort(), [...libraries, ...NEEDS.filter(isDependency).map(relationOf)].sort())
