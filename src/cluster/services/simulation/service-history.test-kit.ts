@@ -256,8 +256,11 @@ class ServiceHistory {
     this.#tell(`${name} gets ${spec.replicas} replicas on ${spec.task.constraints.join() || 'any node'}`)
     this.#write(host, row, spec)
     this.#settle()
-    const stayed = running().map((ids, n) => ids.filter(id => before[n]!.includes(id)).length)
     const allowed = before.map((ids, n) => fits(spec.task, host.facts.nodes[n]!) ? ids.length : 0)
+    // While no node can take a task, the update waits, and the tasks on excluded nodes keep running.
+    const isHeldUp = decide(host.facts).get(name)!.some(plan => plan.reason !== '')
+    const stayed = running().map((ids, n) =>
+      isHeldUp && allowed[n] === 0 ? 0 : ids.filter(id => before[n]!.includes(id)).length)
     const sum = (counts: number[]): number => counts.reduce((all, count) => all + count, 0)
     const isEven = stayed.every((count, n) => count === allowed[n] || count + 1 >= Math.max(...stayed))
     if (sum(stayed) === Math.min(sum(allowed), spec.replicas ?? Infinity) && isEven) return
