@@ -328,7 +328,7 @@ t.test('with invalid settings, an upgrade fails and leaves the daemon running', 
   const command = '/usr/bin/tapmesh daemon --config /run/other.yaml'
   await host!.sh(`cp /etc/tapmesh/tapmesh.yaml /run/other.yaml; mkdir -p /run/systemd/system/${UNIT}.d
     printf '%s\\n' [Service] ExecStart= 'ExecStart=${command}' ExecReload= 'ExecReload=${command} --check' \\
-      'ExecReload=kill -HUP $MAINPID' >/run/systemd/system/${UNIT}.d/other.conf
+      'ExecReload=/bin/sh -c "kill -HUP $MAINPID"' >/run/systemd/system/${UNIT}.d/other.conf
     systemctl daemon-reload`)
   configure(host!, 'unused: 1\n')
   await failsUntilCorrected('/run/other.yaml')
