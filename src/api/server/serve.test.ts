@@ -9,7 +9,10 @@ import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
 
 const STOP_TIMEOUT_MS = 300
-/** How the daemon starts and stops: "well", "badly", "never", "looping", "late": at the second signal, "alone": no standby. */
+/**
+ * How the daemon starts and stops: "well", "badly", "never", "looping", "late": at the second signal, "alone": no standby,
+ * "blocked": the next callback after a fault hangs.
+ */
 const SCRIPT = `
 import { serve } from '${new URL('./serve.ts', import.meta.url)}'
 import { lengthenSocketTimeouts } from '${new URL('../../base/patient-timeouts.test-kit.ts', import.meta.url)}'
@@ -18,6 +21,7 @@ const [configPath, starts, stops] = process.argv.slice(1)
 const say = text => process.stderr.write(text + '\\n')
 const failed = new Promise((_, reject) => process.on('SIGWINCH', () => reject(new Error('ring broke'))))
 process.stdin.on('data', fault => {
+  if (stops === 'blocked') setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0))
   if (String(fault) === 'exception') throw new Error('a bug')
   Promise.reject(new Error('a bug'))
 }).unref()
@@ -42,7 +46,7 @@ const start = async () => {
     } }
 }
 try {
-  await serve(configPath, start, ['never', 'looping'].includes(stops) ? ${STOP_TIMEOUT_MS} : 60_000)
+  await serve(configPath, start, ['never', 'looping', 'blocked'].includes(stops) ? ${STOP_TIMEOUT_MS} : 60_000)
 } catch (error) {
   say('thrown ' + error.message)
   process.exitCode = 1
@@ -149,7 +153,7 @@ test('if no standby can take over after an uncaught error, nothing is announced 
   t.deepEqual([await ended, seen.said], [1, ''])
 })
 
-for (const stops of ['never', 'looping']) {
+for (const stops of ['never', 'looping', 'blocked']) {
   test(`a handover that hangs after an uncaught error is killed: ${stops}`, async t => {
     const { child, ended, ready } = await daemon(t, 'well', stops)
     await ready()

@@ -110,10 +110,9 @@ export async function serve(
     watchSyncs(config.paths.state, () => () => timer.refresh())
     exitIn(STOP_MS_MAX)
   }
-  const end = watchForEnd(log)
   // Once the restart time has passed, the remaining steps would be those of a plain stop.
-  end.reached.then(leaveLate, () => limitHandover(Math.min(stopTimeoutMs, config.timers.restartSeconds * 1000), log))
-  end.reached.catch(() => {}).finally(() => life.stopping())
+  const end = watchForEnd(log, Math.min(stopTimeoutMs, config.timers.restartSeconds * 1000))
+  end.reached.then(leaveLate, () => {}).finally(() => life.stopping())
   const undo: (() => unknown)[] = [end.unwatch]
   try {
     // Asked first: a second daemon must not touch what the first one holds in the kernel.
@@ -162,14 +161,19 @@ export function startWith(forwarding: Forwarding | null): Start {
 }
 
 /** Resolves at the first signal to stop, later ones change nothing; rejects at what none caught. */
-function watchForEnd(log: Log): { reached: Promise<NodeJS.Signals>; unwatch(): void } {
+function watchForEnd(log: Log, handoverMs: number): { reached: Promise<NodeJS.Signals>; unwatch(): void } {
   const { promise: reached, resolve, reject } = Promise.withResolvers<NodeJS.Signals>()
+  let isEnding = false
   const onSignal = (signal: NodeJS.Signals) => {
     log.info({ signal }, 'stopping')
+    isEnding = true
     resolve(signal)
   }
   const onFault = (error: unknown) => {
     log.fatal({ err: error }, 'unexpected error, stopping')
+    // After an exception, Node runs other callbacks before those of promises, and one of them may hang.
+    if (!isEnding) limitHandover(handoverMs, log)
+    isEnding = true
     reject(error)
   }
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('SIGUSR2', onSignal)
