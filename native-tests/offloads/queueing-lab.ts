@@ -72,20 +72,13 @@ export async function startStream(lab: Lab, { from, to, address }: Path, pauseSe
   }
 }
 
-/**
- * Runs a stream. Returns its backlog after slow start, and the increase of the counters. A starved machine delays the
- * congestion signals, so `awaitsShortQueue` continues the stream until they have taken effect.
- */
-export async function transfer(t: Test, lab: Lab, path: Path,
-  { awaitsShortQueue = false, hasEcn = false, isSteady = false } = {}) {
+/** Runs a stream. Returns its backlog after slow start, and the increase of the counters. */
+export async function transfer(t: Test, lab: Lab, path: Path, { hasEcn = false, isSteady = false } = {}) {
   await lab.out(path.from, 'sysctl', `net.ipv4.tcp_ecn=${hasEcn ? 1 : 2}`)
   const before = await countersOf(lab)
   const stream = await startStream(lab, path, isSteady ? 0.01 : 0)
   if (!isSteady) await stream.carry(8)
-  let backlogBytes = await stream.carry(isSteady ? 2 : 6)
-  if (awaitsShortQueue && backlogBytes >= BACKLOG_BYTES_MAX) {
-    await until('the queue is short', async () => (backlogBytes = await stream.carry(6)) < BACKLOG_BYTES_MAX)
-  }
+  const backlogBytes = await stream.carry(isSteady ? 2 : 6)
   await stream.finish(t)
   const after = await countersOf(lab)
   t.equal(after.replayed, before.replayed, 'no packet is taken for a replay')
@@ -94,7 +87,8 @@ export async function transfer(t: Test, lab: Lab, path: Path,
 
 export async function checkQueueing(t: Test, lab: Lab, path: Path): Promise<void> {
   for (const hasEcn of [false, true]) {
-    const { dropped, marked } = await transfer(t, lab, path, { awaitsShortQueue: true, hasEcn })
+    const { backlogBytes, dropped, marked } = await transfer(t, lab, path, { hasEcn })
+    t.ok(backlogBytes < BACKLOG_BYTES_MAX, `the qdisc holds ${backlogBytes} bytes`)
     // Retransmissions are not ECN-capable (RFC 3168 section 6.1.5), so one can be dropped.
     t.ok(hasEcn ? marked > dropped : dropped > 0 && marked === 0, `ECN ${hasEcn}: ${dropped} drops, ${marked} marks`)
   }
