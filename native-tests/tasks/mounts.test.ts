@@ -75,6 +75,19 @@ for (const [kind, options] of kinds) {
     await client().removeVolume('scratch')
   })
 
+  // The kernel does not apply a mount's read-only flag to these.
+  lab.test(`read-only mounts of devices and FIFOs, ${kind}`, async t => {
+    const special = '/var/lib/srv/special'
+    await lab.sh(NODE, `mkdir ${special}; cd ${special}; mkfifo fifo; : >device; : >file
+      mount --bind fifo fifo; mount --bind /dev/null device; mount --bind file file`)
+    t.teardown(() => lab.sh(NODE, `umount ${special}/*; rm -r ${special}`))
+    const tryFile = (path: string) => `(: >${path}) 2>/dev/null || echo refused`
+    t.equal(await said([...options, '--read-only'], tryFile(`${special}/file`)), 'refused', 'anywhere on the host')
+    t.equal(await said([...options, '-v', `${special}:/var/lib/srv/here:ro`],
+      `cd /var/lib/srv/here; stat -c %F device fifo; ${tryFile('new')}`), 'character special file\nfifo\nrefused', 'below a source')
+    t.equal(await said([...options, '-v', `${special}/fifo:/var/lib/srv/fifo:ro`], 'stat -c %F /var/lib/srv/fifo'), 'fifo', 'as a source')
+  })
+
   lab.test(`volumes outlive their tasks, ${kind}`, async t => {
     const volume = [...options, '-v', 'data:/var/lib/opt/full']
     const first = await said(volume, 'stat -c "%u %g %a" /var/lib/opt/full; ls /var/lib/opt/full; echo kept >/var/lib/opt/full/mine')

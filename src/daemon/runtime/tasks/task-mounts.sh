@@ -88,8 +88,9 @@ EOF
 is_below() { case ${point%/}/ in "${1%/}"/*) ;; *) return 1 ;; esac; }
 remount() { mount -n -o remount,bind,ro -- "$point" 2>/dev/null || :; }
 check() {
-  # A socket stays writable on a read-only mount.
-  [ -w "$point" ] && [ ! -S "$point" ] || return 0
+  # Sockets, FIFOs and devices stay writable on a read-only mount.
+  [ -f "$point" ] || [ -d "$point" ] || return 0
+  [ -w "$point" ] || return 0
   echo "tapmesh: cannot remount $point read-only" >&2
   exit 1
 }
