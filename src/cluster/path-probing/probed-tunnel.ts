@@ -19,6 +19,10 @@ export type ProbedTunnel = {
   /** The number of the newest probe to the peer, and that of the first probe of this round. */
   number: number
   first: number
+  /** The first probe whose acknowledgment opens the path. It may be from an earlier round that got no response in time. */
+  awaited: number
+  /** When a round last sent a probe. */
+  probedMs: number
   /** Probes up to this number were sent before an address changed, so their source address is obsolete. */
   moved: number
   /** The newest probe that the peer was asked about and has reported on. */
@@ -35,7 +39,8 @@ export type ProbedTunnel = {
 export function makeProbedTunnel(name: string, nowMs: number, number: number): ProbedTunnel {
   return {
     name, isKnown: false, out: 'unknown', in: 'unknown', dueMs: nowMs, tries: 0,
-    triedMs: 0, number, first: 0, moved: 0, answered: 0, heardMs: -Infinity, foundMs: -Infinity,
+    triedMs: 0, number, first: 0, awaited: number + 1, probedMs: -Infinity, moved: 0, answered: 0,
+    heardMs: -Infinity, foundMs: -Infinity,
     heard: { epoch: 0, number: 0, bits: 0, from: '' }, told: { epoch: 0, number: 0, bits: 0, from: '' },
   }
 }

@@ -24,6 +24,8 @@ export class TunnelWorld {
   readonly old = new Map<string, number>()
   /** For how long each node's packet workers are stalled. */
   readonly busyMs = new Map<string, number>()
+  /** How long each message by gossip takes, including its wait in the socket of a busy daemon. */
+  gossipMs = DELAY_MS
   lossPercent = 0
   probes = 0
   words = 0
@@ -99,7 +101,7 @@ export class TunnelWorld {
     if (isTunnel && this.old.has(to)) this.old.set(to, this.old.get(to)! + 1)
     const isShut = (isTunnel ? this.shutTunnels : this.shutMesh).has(`${from} ${to}`)
     if (isShut || !this.nodes.has(to) || pick(this.#random, 100) < this.lossPercent) return
-    this.#later(DELAY_MS, () => {
+    this.#later(isTunnel ? DELAY_MS : this.gossipMs, () => {
       const message = decodeTunnel(octets)!
       if (isTunnel) {
         this.#later(this.busyMs.get(to) ?? 0, () => this.arrive(to, message as TunnelSign))

@@ -91,6 +91,52 @@ test('packet workers that stall for seconds are not mistaken for a closed port',
   t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
 })
 
+for (const gossipMs of [1000, 2500, 8000, 20_000]) {
+  test(`gossip that takes ${gossipMs} ms shows that the paths are open, and the probes end`, t => {
+    const world = new TunnelWorld(['a', 'b', 'c', 'd'], [], TUNNEL_TIMINGS)
+    world.gossipMs = gossipMs
+    world.run(120_000)
+    t.deepEqual([world.way('a', 'b'), world.way('d', 'c')], ['open open', 'open open'])
+    const { probes, words } = world
+    world.run(600_000)
+    t.like(world, { probes, words })
+    const roundsMax = Math.ceil(2 * gossipMs / TUNNEL_TIMINGS.peerEveryMs) // until the first response
+    t.true(probes <= 12 * roundsMax * TUNNEL_TIMINGS.tries, `${probes} probes on 12 paths`)
+    t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
+  })
+}
+
+test('slow gossip does not shorten the pause between the rounds on a closed path', t => {
+  const world = new TunnelWorld(['a', 'b'], [], TUNNEL_TIMINGS)
+  world.gossipMs = 2500
+  world.shutTunnels.add('a b').add('b a')
+  world.run(600_000)
+  const { peerEveryMs, tries, tryMs } = TUNNEL_TIMINGS
+  const roundsMax = Math.ceil(600_000 / ((tries - 1) * tryMs + peerEveryMs))
+  t.true(world.probes <= 2 * roundsMax * tries, `${world.probes} probes`)
+  t.deepEqual(world.changes.filter(({ way }) => way === 'open'), [])
+  world.gossipMs = 2
+  world.run(2 * FOUND_MS)
+  t.is(world.way('a', 'b'), 'closed closed')
+})
+
+for (const [what, outageMs, hasMoved] of [['long ago', 120_000, false], ['to an old address', 5000, true]] as const) {
+  test(`the late acknowledgment of a probe that was sent ${what} does not open a path`, t => {
+    const world = new TunnelWorld(['a', 'b'])
+    world.run(10_000)
+    world.shutMesh.add('b a')
+    world.run(FOUND_MS)
+    world.shutTunnels.add('a b')
+    if (hasMoved) world.do('a', world.nodes.get('a')!.moved(world.nowMs, 'b'))
+    world.run(outageMs)
+    world.shutMesh.clear()
+    world.changes.length = 0
+    world.run(2 * FOUND_MS)
+    t.is(world.way('a', 'b'), 'closed closed')
+    t.deepEqual(world.changes.filter(({ at, direction, way }) => `${at} ${direction} ${way}` === 'a out open'), [])
+  })
+}
+
 test('a loss of 20% closes nothing', t => {
   const world = new TunnelWorld(['a', 'b', 'c'])
   world.lossPercent = 20

@@ -5,6 +5,9 @@
 // acknowledgment, the peer is asked by gossip. The path counts as closed only if the peer responds there that nothing
 // has arrived; the path to a completely silent peer is unknown.
 //
+// A busy peer responds after the round has ended. Its acknowledgment still counts: if it started another round instead,
+// the probes would keep the cluster too busy to ever respond in time.
+//
 // An open path is rarely probed except on request, so that a capture of port 4789 shows the frames of tasks.
 import { Agenda } from '../../base/agenda.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
@@ -45,6 +48,8 @@ export const TUNNEL_TIMINGS: TunnelTimings = Object.freeze({
 const NEW_EVERY_MS = 20
 /** The minimum interval between rounds that a peer requests. */
 const CALLED_EVERY_MS = 500
+/** For how long after the last probe an acknowledgment counts. */
+const LATE_MS = 60_000
 /** Intervals vary by a tenth, so that nodes do not synchronize. */
 const SPREAD = 0.1
 
@@ -124,6 +129,7 @@ export class TunnelProbe {
       const peer = this.#peers.get(name)
       if (peer === undefined) return
       peer.moved = peer.number
+      peer.awaited = peer.number + 1
       peer.heard.from = ''
       this.#inRound.delete(peer)
       this.#makeDue(nowMs, peer)
@@ -183,7 +189,8 @@ export class TunnelProbe {
       if (!peer.isKnown) {
         peer.isKnown = true
         this.#inRound.delete(peer)
-        this.#makeDue(nowMs, peer)
+        peer.dueMs = Math.max(nowMs, peer.probedMs + this.#timings.peerEveryMs)
+        this.#due.markAt(from, peer.dueMs)
       }
       // The peer may have sent this before it learned that one of its probes has just arrived here.
       const isLate = word.way !== 'open' && nowMs - peer.heardMs < this.#timings.tryMs
@@ -193,7 +200,8 @@ export class TunnelProbe {
       }
       if (word.purpose === 'answer') peer.answered = Math.max(peer.answered, word.about)
       if (word.purpose === 'call' && nowMs - peer.foundMs >= CALLED_EVERY_MS) this.#makeDue(nowMs, peer)
-      if (this.#inRound.has(peer) && this.#hasHeardLook(peer)) this.#end(nowMs, peer, 'open')
+      const isAwaited = this.#inRound.has(peer) || isUnanswered(nowMs, peer)
+      if (isAwaited && this.#isAcknowledged(peer)) this.#end(nowMs, peer, 'open')
     })
   }
 
@@ -263,6 +271,7 @@ export class TunnelProbe {
     this.#inRound.add(peer)
     peer.tries = 0
     peer.first = peer.number + 1
+    if (!isUnanswered(nowMs, peer)) peer.awaited = peer.first
     this.#try(nowMs, peer)
     if (peer.isKnown && nowMs < this.#hurryUntilMs) this.#say(peer, 'call')
   }
@@ -272,6 +281,7 @@ export class TunnelProbe {
     peer.triedMs = nowMs
     // A node without probe support would count probes as errors, so it is first asked by gossip.
     if (peer.isKnown) {
+      peer.probedMs = nowMs
       this.#effects.push({ type: 'probe', to: peer.name, octets: this.#sign(peer), number: peer.number })
     }
     if (peer.isKnown && peer.out !== 'closed' && peer.tries === 1) return
@@ -358,12 +368,14 @@ export class TunnelProbe {
     }) })
   }
 
-  #hasHeardLook({ first, number, told }: ProbedTunnel): boolean {
-    for (let one = first; one <= number; one++) {
-      if (isAmong(told, this.#options.epoch(), one)) return true
-    }
-    return false
+  #isAcknowledged({ awaited, number, told }: ProbedTunnel): boolean {
+    return told.epoch === this.#options.epoch() && told.number >= awaited && told.number <= number
   }
+}
+
+/** Whether recent probes have ended without a result. */
+function isUnanswered(nowMs: number, { out, probedMs }: ProbedTunnel): boolean {
+  return out === 'unknown' && nowMs - probedMs <= LATE_MS
 }
 
 function viewOf({ heard, in: back, moved, name, out, told }: ProbedTunnel): TunnelView {
