@@ -15,7 +15,7 @@ import { arbiterOf, RESERVED_MS } from './arbiter.ts'
 import { makeDrainCounters } from './drains.ts'
 import { LAG_WAIT_MAX_MS } from './patience.ts'
 import { decodeReservation, encodeReservation, RESERVATION_SLOTS_MAX } from './reservation-message.ts'
-import { ARBITER_WAIT_MS, REFUSED_MAX_MS } from './reservations.ts'
+import { ARBITER_WAIT_MS, BUSY_ARBITER_WAIT_MS, REFUSED_MAX_MS } from './reservations.ts'
 import { TURN_MS } from './takeovers.ts'
 
 const CONTACT: Contact = { heardMs: 0, steadySinceMs: -Infinity, isNear: true, isDoubtful: false, hasLeft: false }
@@ -127,6 +127,23 @@ test('a node goes on without an arbiter that does not respond, but does not coun
   t.is(waitedMs(0), ARBITER_WAIT_MS)
   t.is(waitedMs(8000), 8000 + ARBITER_WAIT_MS)
   t.is(waitedMs(Infinity), LAG_WAIT_MAX_MS + ARBITER_WAIT_MS)
+})
+
+test('a node waits longer for an arbiter that it has heard since its request, until that is down', t => {
+  for (const isDoubtful of [false, true]) {
+    const contact = { ...CONTACT, heardMs: 500, isDoubtful }
+    const heard = onlyActive(A).map(node => node.id === ARBITER ? { ...node, contact } : node)
+    const [waiting, released] = [new Node(A), new Node(A)]
+    for (const node of [waiting, released]) {
+      node.step(0)
+      t.deepEqual(node.step(3 * ARBITER_WAIT_MS, { nodes: heard }).writes, [])
+    }
+    t.deepEqual(waiting.step(BUSY_ARBITER_WAIT_MS - 1).writes, [])
+    t.is(waiting.step(BUSY_ARBITER_WAIT_MS).writes.length, 1)
+    const nodes = heard.map(node => node.id === ARBITER ? { ...node, isAlive: false } : node)
+    const next = arbiterOf('web', factsOf({ ...EMPTY, nodes }))
+    t.like(released.step(3 * ARBITER_WAIT_MS + 1, { nodes }), { writes: [], words: [{ to: next }] })
+  }
 })
 
 test('a node does not wait for an arbiter that has been silent, or for nodes of older releases', t => {

@@ -14,6 +14,8 @@ import type { Step, TaskAgenda } from './step.ts'
 
 /** A node claims a slot without a reservation when the arbiter has not responded for so long. */
 export const ARBITER_WAIT_MS = 2000
+/** The same if it was heard after the first request. It is then probably busy: it handles the requests of all nodes. */
+export const BUSY_ARBITER_WAIT_MS = 10_000
 /** And when it has refused for so long, but no rival's row has arrived: then its own tables are probably outdated. */
 export const REFUSED_MAX_MS = 60_000
 /** The interval between two requests doubles, within these bounds. */
@@ -28,7 +30,9 @@ type Wait = {
   readonly knownAt: number
   readonly since: Moment
   arbiter: string | null
-  /** The first request to this arbiter, or its last refusal. */
+  /** The first request to this arbiter. */
+  firstRequestMs: number
+  /** That request, or the last refusal. */
   silentSince: Moment
   requestAtMs: number
 }
@@ -89,6 +93,7 @@ export class Reservations {
       knownAt: knownAtOf(plan, own),
       since: momentOf(step),
       arbiter: null,
+      firstRequestMs: step.now.nowMs,
       silentSince: momentOf(step),
       requestAtMs: -Infinity,
     }
@@ -146,9 +151,11 @@ export class Reservations {
     const { service, slot } = own.row
     if (!this.#arbiters.has(service)) this.#arbiters.set(service, arbiterOf(service, step.facts))
     const arbiter = this.#arbiters.get(service) ?? null
-    if (arbiter !== wait.arbiter) Object.assign(wait, { arbiter, silentSince: momentOf(step), requestAtMs: -Infinity })
+    if (arbiter !== wait.arbiter) {
+      Object.assign(wait, { arbiter, firstRequestMs: nowMs, silentSince: momentOf(step), requestAtMs: -Infinity })
+    }
     const isOverdue = nowMs >= wait.since.atMs + REFUSED_MAX_MS + lagSince(wait.since, step)
-    if (arbiter === null || isOverdue || (arbiter !== this.#node && isSilent(step, arbiter, wait.silentSince))) {
+    if (arbiter === null || isOverdue || (arbiter !== this.#node && isSilent(step, arbiter, wait))) {
       return this.#announce(step, wait)
     }
     if (nowMs < wait.requestAtMs) return
@@ -166,12 +173,14 @@ export class Reservations {
 }
 
 /** Whether to go on without the arbiter. One that has been out of contact for the whole time gets no further wait. */
-function isSilent(step: Step, arbiter: string, since: Moment): boolean {
+function isSilent(step: Step, arbiter: string, { firstRequestMs, silentSince: since }: Wait): boolean {
   const contact = step.contact(arbiter)
   if (contact === null) return true
+  const nowMs = step.now.nowMs - lagSince(since, step)
+  if (contact.heardMs > firstRequestMs) return nowMs >= since.atMs + BUSY_ARBITER_WAIT_MS
   const isAbsent = contact.isDoubtful && step.lag?.isLagging !== true
   const sinceMs = isAbsent ? Math.min(contact.heardMs, since.atMs) : since.atMs
-  return step.now.nowMs >= sinceMs + ARBITER_WAIT_MS + lagSince(since, step)
+  return nowMs >= sinceMs + ARBITER_WAIT_MS
 }
 
 function knownAtOf(plan: SlotPlan | undefined, own: OwnTask): number {
