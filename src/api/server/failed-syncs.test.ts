@@ -64,6 +64,7 @@ test.serial('keys come with their revocations, and reach the disk after them', a
   const second = await addWorker(t, first)
   const [manager, worker] = trusts as [ClusterTrust, ClusterTrust]
   const keyring = (): string => readFileSync(`${second.config.paths.state}/identity/keyring`, 'utf8')
+  await until(() => !worker.keys.isPending, 'the first fetch of the worker')
   const before = keyring()
   // So the worker can learn of the removal only from the response with the keys.
   const { sendWhenSaved } = ClusterNode.prototype
