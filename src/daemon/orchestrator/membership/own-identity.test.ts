@@ -36,6 +36,29 @@ test('keys of a new epoch are saved after the rows, and other changes do not wai
   t.like(loadIdentity(state).ring, { epoch: 2, rotatedAtMs: 5 })
 })
 
+test('an earlier save that still waits for the disk does not take fetched keys past their rows', async t => {
+  const { disk, open, state } = await setUp(t)
+  const own = open()
+  const seen = []
+  own.update({ ring: { ...manager.ring, rotatedAtMs: 5 } })
+  own.update({ ring }, () => void disk.run(() => seen.push(`stored in epoch ${loadIdentity(state).ring.epoch}`)))
+  await own.saved()
+  t.deepEqual(seen, ['stored in epoch 1'])
+  t.is(loadIdentity(state).ring.epoch, 2)
+})
+
+test('new keys are saved before the rows that announce them, and without later keys', async t => {
+  const { disk, open, state } = await setUp(t)
+  const own = open()
+  const seen = []
+  const storeRows = () => void disk.run(() => seen.push(loadIdentity(state).ring.epoch))
+  own.saveNewKeys('keyring')
+  own.update({ ring }, storeRows)
+  own.update({ ring: replaceKeys(ring, makeGossipKeys(), 2, 0) }, storeRows)
+  await own.saved()
+  t.deepEqual([...seen, loadIdentity(state).ring.epoch], [2, 2, 3])
+})
+
 for (const isNew of [true, false]) {
   test(`keys that the disk refuses are retried, and ${isNew ? 'new ones hold' : 'fetched ones hold no'} rows back`, async t => {
     const { clock, disk, open, state } = await setUp(t)

@@ -7,6 +7,9 @@ import { Saver } from '../../store/saver.ts'
 import type { ClusterHost } from './host.ts'
 import { eraseManagerFiles, hasManagerFiles } from './manager-files.ts'
 
+/** What one job saves. A later identity must not take its place, because the rows of that one are queued behind the job. */
+type Version = { identity: Identity }
+
 export class OwnIdentity {
   readonly #directory: string
   readonly #saver: Saver
@@ -18,6 +21,8 @@ export class OwnIdentity {
   #savingKeys: Promise<void> | null = null
   /** The file of those keys. */
   #keysFile: string | null = null
+  /** From saveNewKeys() until the update() that brings those keys. */
+  #awaited: Version | null = null
   #lastWrite: Promise<void> = Promise.resolve()
 
   /** @param syncRows see StoreKeeper.syncInJob() */
@@ -27,7 +32,8 @@ export class OwnIdentity {
     this.#current = this.#saved = identity
     const path = identityDirectory(this.#directory)
     this.#disk = state.disk
-    this.#saver = new Saver({ path, clock, log, unsaved: state.unsaved, write: () => this.#write() })
+    this.#saver = new Saver({ path, clock, log, unsaved: state.unsaved,
+      write: () => this.#write({ identity: this.#current }) })
     if (this.#hasLeftovers()) this.#saver.saveSurely()
   }
 
@@ -41,6 +47,8 @@ export class OwnIdentity {
    */
   update(change: Partial<Identity>, storeRows?: () => void): void {
     this.#current = { ...this.#current, ...change }
+    if (this.#awaited !== null) this.#awaited.identity = this.#current
+    this.#awaited = null
     storeRows?.()
     this.#saver.saveSurely()
   }
@@ -63,18 +71,19 @@ export class OwnIdentity {
   saveNewKeys(file: 'cluster.json' | 'keyring'): void {
     checkCanSave(this.#directory, file)
     this.#keysFile = file
-    this.#disk.require(this.#write())
+    this.#awaited = { identity: this.#current }
+    this.#disk.require(this.#write(this.#awaited))
   }
 
   close(): void {
     this.#saver.close()
   }
 
-  #write(): Promise<void> {
+  #write(version: Version): Promise<void> {
     const keysFile = this.#keysFile
     const written: Promise<void> = this.#lastWrite = this.#disk.run(async () => {
       try {
-        await this.#save()
+        await this.#save(version.identity)
       } catch (error) {
         if (keysFile === null) throw error
         const path = `${identityDirectory(this.#directory)}/${keysFile}`
@@ -89,12 +98,11 @@ export class OwnIdentity {
     return written
   }
 
-  async #save(): Promise<void> {
-    const current = this.#current
+  async #save(identity: Identity): Promise<void> {
     // A node that hands out keys must know the removals that they exclude, also after a power failure.
-    if (current.ring.epoch !== this.#saved.ring.epoch) await this.#syncRows()
-    await saveIdentity(this.#directory, this.#saved, current)
-    this.#saved = current
+    if (identity.ring.epoch !== this.#saved.ring.epoch) await this.#syncRows()
+    await saveIdentity(this.#directory, this.#saved, identity)
+    this.#saved = identity
   }
 
   #hasLeftovers(): boolean {
