@@ -13,6 +13,8 @@ export type Measurement = Readonly<{ retained: Usage; streamed: string[] }>
 
 /** Longer than request timeouts and the address reuse delay. */
 const SETTLE_MS = 130_000
+/** The table of a WeakMap grows with the garbage between two full collections, and does not shrink with it. */
+const REPETITIONS_PER_COLLECTION = 50
 
 // Simulated time imports ava, which refuses to load outside its own processes.
 registerHooks({
@@ -36,7 +38,10 @@ function leak(): void {
 async function repeat(count: number): Promise<void> {
   const last = serial + count
   await Promise.all(Array.from({ length: atOnce }, async () => {
-    while (serial < last) await lab.take([...steps, leak], serial += 1)
+    while (serial < last) {
+      if (serial % REPETITIONS_PER_COLLECTION === 0) gc!()
+      await lab.take([...steps, leak], serial += 1)
+    }
   }))
 }
 
