@@ -340,8 +340,9 @@ const strangers: [name: string, server: () => Server, reason: string, message: R
   ['is of a later version', () => lines({ type: 'hello', protocol: 2, words: 'new' }),
     'other-protocol', /^node-1 \(.*\) uses join protocol 2, but this node uses 1; run the same/],
 ]
+// Serial, because concurrent tests can block the event loop for longer than the short timeout.
 for (const [name, server, reason, message] of strangers) {
-  test(`what listens there ${name}: ${reason}`, async t => {
+  test.serial(`what listens there ${name}: ${reason}`, async t => {
     const target = await listening(t, server())
     const timeoutMs = name === 'says nothing' ? 300 : undefined
     await refused(t, joinCluster(options({ target }, { timeoutMs })), reason, message)
