@@ -2,11 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createServer as createTlsServer } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
-import { formatSpan } from '../rpc/dial.ts'
+import { dial, formatSpan } from '../rpc/dial.ts'
 import { RpcError } from '../rpc/error.ts'
 import { RPC_ALPN } from '../rpc/protocol.ts'
 import { MEMBER_LIFE_MS } from './ca.ts'
@@ -340,14 +341,23 @@ const strangers: [name: string, server: () => Server, reason: string, message: R
   ['is of a later version', () => lines({ type: 'hello', protocol: 2, words: 'new' }),
     'other-protocol', /^node-1 \(.*\) uses join protocol 2, but this node uses 1; run the same/],
 ]
-// Serial, because concurrent tests can block the event loop for longer than the short timeout.
 for (const [name, server, reason, message] of strangers) {
-  test.serial(`what listens there ${name}: ${reason}`, async t => {
+  test(`what listens there ${name}: ${reason}`, async t => {
     const target = await listening(t, server())
     const timeoutMs = name === 'says nothing' ? 300 : undefined
     await refused(t, joinCluster(options({ target }, { timeoutMs })), reason, message)
   })
 }
+
+test.serial('a caller that was too busy to notice its connection does not blame a firewall', async t => {
+  const target = await listening(t, tcp(() => {}))
+  // From this phase of the event loop, timers run before the next poll.
+  await nextTurn()
+  const calling = dial({ target, authorityDigest: manager.authority.digest, clock: new FakeClock(NOW_MS),
+    version: '0.1.0', timeoutMs: 10 }, async () => {})
+  process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50))
+  await refused(t, calling, 'no-answer', /although it was accepted/)
+})
 
 test('nothing listens there', async t => {
   const target = { host: OWN_HOST, port: unusedPort() }

@@ -81,19 +81,27 @@ export async function dial<T>(
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   })
-  const timer = setTimeout(() => socket.destroy(socket.connecting ? faults.late() : faults.stalled()), timeoutMs)
+  // A busy process runs its timers before it learns that the connection was accepted, so the limit applies after one poll.
+  let expiry: NodeJS.Immediate | undefined
+  const timer = setTimeout(() => {
+    expiry = setImmediate(() => socket.destroy(socket.connecting ? faults.late() : faults.stalled()))
+  }, timeoutMs)
+  const liftLimit = (): void => {
+    clearTimeout(timer)
+    clearImmediate(expiry)
+  }
   const cancel = () => socket.destroy(faults.cancelled())
   signal?.addEventListener('abort', cancel)
   socket.on('error', error => faults.note(error))
   try {
     const keep: Line['keep'] = onClose => {
-      clearTimeout(timer)
+      liftLimit()
       if (socket.destroyed) onClose()
       else socket.once('close', onClose)
     }
     return await talk({ ...await greet(socket, options, faults), keep })
   } finally {
-    clearTimeout(timer)
+    liftLimit()
     signal?.removeEventListener('abort', cancel)
     socket.destroy()
   }
