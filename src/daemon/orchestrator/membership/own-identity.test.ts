@@ -107,3 +107,19 @@ test('what only a manager may store is erased after a demotion, and after an int
   await open().saved()
   t.false(hasManagerFiles(state))
 })
+
+test('after a failed save, saved() covers an update that follows new keys', async t => {
+  const { open, state } = await setUp(t)
+  let isFull = true
+  const own = open(() => isFull ? Promise.reject(new Error('disk full')) : Promise.resolve())
+  own.update({ ring })
+  await t.throwsAsync(own.saved())
+  await nextTurn()
+  isFull = false
+  const later = replaceKeys(ring, makeGossipKeys(), 2, 0)
+  own.saveNewKeys('keyring')
+  own.update({ ring: later })
+  own.update({ ring: { ...later, rotatedAtMs: 5 } })
+  await own.saved()
+  t.like(loadIdentity(state).ring, { epoch: 3, rotatedAtMs: 5 })
+})

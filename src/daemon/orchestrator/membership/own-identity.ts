@@ -50,7 +50,8 @@ export class OwnIdentity {
     if (this.#awaited !== null) this.#awaited.identity = this.#current
     this.#awaited = null
     storeRows?.()
-    this.#saver.saveSurely()
+    // Also while a retry is due, because saved() must wait for this update.
+    this.#saver.saveNow()
   }
 
   /** Resolves when the updates so far are on disk. @throws while the disk refuses them */
