@@ -103,3 +103,18 @@ test('a write in the background that fails is not repeated for each change, nor 
   }
   t.deepEqual([tries, unsaved.size, clock.run(Infinity)], [2, 0, 0])
 })
+
+test('retries do not pile up behind writes that take long to fail', async t => {
+  const [clock, failures] = [new FakeClock(), []]
+  const saver = new Saver({ path: '/a/b', unsaved: new Map(), clock, log: pino({ level: 'silent' }),
+    write: () => new Promise((_resolve, reject) => failures.push(() => reject(new Error('EIO')))) })
+  for (let n = 0; n < 4; n += 1) saver.saveSurely()
+  const queued = []
+  for (let n = 0; n < 6; n += 1) {
+    failures.shift()()
+    await nextTurn()
+    clock.advance(SAVE_AGAIN_MS)
+    queued.push(failures.length)
+  }
+  t.deepEqual(queued, [3, 2, 1, 1, 1, 1])
+})

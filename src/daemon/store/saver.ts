@@ -106,6 +106,9 @@ export class Saver {
     if (before?.error !== error.message) {
       log.error({ path, err: error }, 'failed to save state; retrying every second')
     }
-    this.#alarm.set(SAVE_AGAIN_MS, () => this.saveNow())
+    this.#alarm.set(SAVE_AGAIN_MS, () => {
+      // A write that is still in progress serves as the retry, and sets the alarm again if it fails.
+      if (this.#writesInProgress === 0) this.saveNow()
+    })
   }
 }
