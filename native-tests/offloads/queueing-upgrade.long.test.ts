@@ -1,9 +1,13 @@
 // Queueing across upgrades, beside a node of release 0.3.0 (node3), and behind NAT (node2).
+import { peersOf } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { PREVIOUS_RELEASE, RELEASE_0_3_0, useRelease } from '../harness/release.ts'
 import { until } from '../harness/wait.ts'
 import { BACKLOG_BYTES_MAX, checkQueueing, pathOf, setUp, startStream, TOOLS, transfer } from './queueing-lab.ts'
+
+/** On the lab's link, this gives a queue target of about 190 kB. */
+const ROUND_TRIP_MS_MAX = 80
 
 const needs = { tools: [...TOOLS, 'git', 'tar', 'nft'], commit: PREVIOUS_RELEASE }
 const options = { nodes: 3, peers: 'cluster', nat: '2', timers: { restartSeconds: 600 }, needs } as const
@@ -24,6 +28,11 @@ lab.test('streams survive an upgrade, a downgrade and another upgrade of both en
       await Promise.all(streams.map(stream => stream.carry(4)))
       t.match((await lab.log(node)).slice(length), '"from":"standby"', `${node} took over from its standby`)
     }
+  }
+  // A daemon that starts on a busy machine measures long round trips at first, and soon raises its queue target for them.
+  for (const node of nodes) {
+    await until(`${node} measures short round trips`,
+      async () => (await peersOf(lab, node)).every(({ rttMs }) => rttMs !== null && rttMs < ROUND_TRIP_MS_MAX))
   }
   for (const stream of streams) {
     await until('the queue is short', async () => await stream.carry(4) < BACKLOG_BYTES_MAX)
