@@ -68,7 +68,7 @@ lab.test('up starts the services in order, and they reach each other by name', a
 })
 
 lab.test('logs, exec and run work', async t => {
-  t.match(await compose('logs'), /^db-1 +\| db is ready$/m)
+  t.ok(await until('the log of db', async () => /^db-1 +\| db is ready$/m.test(await compose('logs'))))
   t.equal(await compose('exec', '-T', 'web', 'wget', '-qO-', 'shop-db-1/starts'), '1')
   t.equal(await compose('run', '--rm', '-T', '--no-deps', 'web', 'wget', '-qO-', 'api/starts'), '1')
 })

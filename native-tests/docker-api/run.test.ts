@@ -53,7 +53,8 @@ lab.test('published ports are reachable from other hosts, the node and other con
     --health-cmd 'wget -qO- 127.0.0.1' --health-interval 1s box:1`)
   await reaches('web', '{{.State.Health.Status}}', 'healthy')
   t.equal(await page('client', `${ADDRESS}:8080`), 'run\n')
-  t.match(await sh('docker logs web 2>&1'), /192\.168\.56\.1\b/, "the container sees the client's address")
+  t.ok(await until("the container logs the client's address",
+    async () => /192\.168\.56\.1\b/.test(await sh('docker logs web 2>&1'))))
   for (const address of [`${ADDRESS}:8080`, 'localhost:8080', '127.0.0.1:8081',
     await inspect('web', '{{.NetworkSettings.Networks.bridge.IPAddress}}')]) t.equal(await page(NODE, address), 'run\n')
   t.equal(await page('client', `${ADDRESS}:8081`), '')

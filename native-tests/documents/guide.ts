@@ -24,8 +24,8 @@ const VARYING: Placeholders = [
  * Commands that are safe to repeat: clients, listings, and a removal that fails until every node's tasks have ended.
  */
 const RETRIED = new RegExp(
-  String.raw`^(?:dig|docker node ls|tapmesh (?:doctor|flows|logs|top|run --rm|exec \S+ -- cat|network rm`
-    + String.raw`|volume ls|stack services|policy (?:ls|connections|suggest))) ?`,
+  String.raw`^(?:dig|docker (?:node ls|compose logs)|tapmesh (?:doctor|flows|logs|top|run --rm|exec \S+ -- cat`
+    + String.raw`|network rm|volume ls|stack services|policy (?:ls|connections|suggest))) ?`,
 )
 
 /** A page of docs/how-to, and its sequel if it has one. Together they must leave the lab as they found it. */

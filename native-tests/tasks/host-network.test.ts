@@ -40,6 +40,7 @@ lab.test("each kind of task has the node's network and name files, also after th
     await lab.bareTask(NODE, name, 'host', { ...kind, command: ['sh', '-c', 'setsid sleep 1000 & echo ready; wait'],
       health: { command: ['sh', '-c', 'busybox wget -qO- 127.0.0.1:7001'], intervalMs: 1000 } })
   }
+  for (const name of NAMES) await until(`${name} is ready`, async () => await taskOutput(lab, NODE, name) === 'ready')
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
   const expected = (await lab.sh(NODE, VIEW)).trim()
