@@ -77,6 +77,8 @@ type Metadata = {
   isDetailed: boolean
   /** Its flow in the balancer, once that has been found. */
   flow: number
+  /** Whether its source port is no longer the one with which it came from the tunnel. */
+  isRemapped: boolean
   /** Whether it is the reply of a backend. Only then do the next fields hold its new addresses and ports. */
   isAnswer: boolean
   answerSource: number
@@ -89,7 +91,7 @@ export type Frame = Headers & Metadata
 export function makeFrame(): Frame {
   return {
     vtep: 0, outerTos: 0, vtepTraffic: 0, sourceStation: -1, mayBePartial: false, isSuperframe: false,
-    unsegmentedCopies: 0, mark: 0, isDetailed: false, flow: 0,
+    unsegmentedCopies: 0, mark: 0, isDetailed: false, flow: 0, isRemapped: false,
     isAnswer: false, answerSource: 0, answerDestination: 0, answerPorts: 0,
     at: 0, lengthOctets: 0, vnetAt: 0,
     destinationHigh: 0, destinationLow: 0, sourceHigh: 0, sourceLow: 0, etherType: 0,
@@ -110,6 +112,7 @@ export function resetFrame(frame: Frame): void {
   frame.mark = 0
   frame.isDetailed = false
   frame.flow = 0
+  frame.isRemapped = false
   frame.isAnswer = false
 }
 

@@ -20,8 +20,8 @@ function setUp() {
   const parts = scene(true, { isPreserving: true }, { hasCache: false })
   const node = parts.lab.host(1)
   /** Gives the n-th possible source port to another connection. */
-  const hold = (n: number) => add(node.plane.flows, {
-    kind: TCP << 24 | 4096,
+  const hold = (n: number, protocol = TCP) => add(node.plane.flows, {
+    kind: protocol << 24 | 4096,
     backend: parseIpv4(parts.task.address),
     source: parseIpv4(CLIENT),
     replyPorts: candidatePorts(80 << 16 | 5000, n, parseIpv4(parts.host.address)),
@@ -82,4 +82,13 @@ test('the replies and errors of a remapped connection have the port that each si
   t.deepEqual(received(task).map(hex), [hex(icmp(inside(61_464), 'noHost', reply(inside(61_464))))])
   request(segment({ ...OUTSIDE, ports: [61_464, 8080] }, SYN))
   t.deepEqual(received(task).map(hex), [hex(segment(inside(63_496), SYN))], 'a client that has the replacement port')
+})
+
+test('a datagram from the replacement port is not coalesced with the remapped one before it', t => {
+  const { hold, request, task } = setUp()
+  const from = (port: number) =>
+    packetOf({ ...OUTSIDE, ports: [port, 8080] }, UDP, new Uint8Array(100), { dontFragment: true })
+  hold(0, UDP)
+  request(from(5000), from(5000), from(61_464))
+  t.deepEqual(received(task).map(packet => Buffer.from(packet).readUint16BE(20)), [61_464, 61_464, 63_496])
 })

@@ -47,7 +47,8 @@ export function noteClient(plane: Plane, network: number): boolean {
     if (flow === NO_FLOW) return false
   }
   const ports = flowWord(flows, flow, FLOW_REPLY_PORTS)
-  if (ports !== wanted) setPorts(plane, swapPorts(ports), arrivedPartial(view, frame))
+  frame.isRemapped = ports !== wanted
+  if (frame.isRemapped) setPorts(plane, swapPorts(ports), arrivedPartial(view, frame))
   return true
 }
 

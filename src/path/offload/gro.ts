@@ -141,7 +141,8 @@ function begin(plane: Plane, key: number, slot: number, type: number): void {
   bundles.pieceAt[key * BUNDLE_PIECES_MAX] = frame.l4At + head
   bundles.pieceOctets[key * BUNDLE_PIECES_MAX] = payload
   bundles.open[0]! += 1
-  bundles.latest[0] = key
+  // continueLatest() compares headers as they arrive, and the new port can be that of another conversation.
+  bundles.latest[0] = frame.isRemapped ? -1 : key
   bundles.latestSource[0] = frame.vtep
   bundles.latestTos[0] = frame.outerTos
   bundles.latestTraffic[0] = frame.vtepTraffic
