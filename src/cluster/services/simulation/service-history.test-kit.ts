@@ -2,6 +2,7 @@
 // back, splits, clocks that jump, tasks that end; and what must be true when all is well again.
 import { pick } from '../../../base/prng.ts'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
+import { restartingSlots } from '../crashes.ts'
 import { decide } from '../placement/decide.ts'
 import type { ServiceFact } from '../facts.ts'
 import { HISTORY_TASKS } from '../placement/restarts.ts'
@@ -60,6 +61,20 @@ export function runServiceHistory(seed: number): HistoryResult {
   } catch (error) {
     return { fault: (error as Error).message, nodes: history.nodes, story: history.story }
   }
+}
+
+/**
+ * Scaling down stops restarted tasks first. Among equal tasks, it takes none from a node that then has two fewer than
+ * another. `before` and `stayed` have the task IDs of each node.
+ */
+function hasStoppedInOrder(before: readonly string[][], stayed: readonly string[][], restarted: ReadonlySet<string>): boolean {
+  const described = (ids: readonly string[], n: number) =>
+    ids.map(id => ({ isRestarted: restarted.has(id), leftOnNode: stayed[n]!.length }))
+  const kept = stayed.flatMap(described)
+  const stopped = before.flatMap((ids, n) => described(ids.filter(id => !stayed[n]!.includes(id)), n))
+  return stopped.every(task =>
+    kept.every(other => task.isRestarted === other.isRestarted ? task.leftOnNode + 1 >= other.leftOnNode : task.isRestarted)
+  )
 }
 
 class ServiceHistory {
@@ -238,10 +253,7 @@ class ServiceHistory {
     return next
   }
 
-  /**
-   * Scales a settled service down, or changes its placement. Neither may stop more processes than it must, and scaling
-   * takes no task from a node that then has two fewer than another.
-   */
+  /** Scales a settled service down, or changes its placement. Neither may stop more processes than it must. */
   #rearrange(name: string): void {
     const host = this.#hosts[0]!
     const row = host.rows<ServiceRow>(TABLE_SERVICE).get(name)!
@@ -253,18 +265,26 @@ class ServiceHistory {
     const isScaled = row.spec.replicas !== null && this.#chance(2) === 0
     const spec = isScaled ? { ...row.spec, replicas: this.#chance(row.spec.replicas! + 1) } : this.#placed(row.spec)
     const before = running()
+    const restarted = this.#justRestarted(host, name)
     this.#tell(`${name} gets ${spec.replicas} replicas on ${spec.task.constraints.join() || 'any node'}`)
     this.#write(host, row, spec)
     this.#settle()
-    const allowed = before.map((ids, n) => fits(spec.task, host.facts.nodes[n]!) ? ids.length : 0)
+    const isAllowed = (n: number): boolean => fits(spec.task, host.facts.nodes[n]!)
     // While no node can take a task, the update waits, and the tasks on excluded nodes keep running.
     const isHeldUp = decide(host.facts).get(name)!.some(plan => plan.reason !== '')
-    const stayed = running().map((ids, n) =>
-      isHeldUp && allowed[n] === 0 ? 0 : ids.filter(id => before[n]!.includes(id)).length)
-    const sum = (counts: number[]): number => counts.reduce((all, count) => all + count, 0)
-    const isEven = stayed.every((count, n) => count === allowed[n] || count + 1 >= Math.max(...stayed))
-    if (sum(stayed) === Math.min(sum(allowed), spec.replicas ?? Infinity) && isEven) return
-    throw new Error(`of the tasks ${before.map(ids => ids.length)} of ${name}, ${stayed} have stayed`)
+    const allowed = before.map((ids, n) => isAllowed(n) ? ids : [])
+    const stayed = running().map((ids, n) => isHeldUp && !isAllowed(n) ? [] : ids.filter(id => before[n]!.includes(id)))
+    const hasKeptEnough = stayed.flat().length === Math.min(allowed.flat().length, spec.replicas ?? Infinity)
+    if (hasKeptEnough && hasStoppedInOrder(allowed, stayed, restarted)) return
+    throw new Error(`of the tasks ${before.map(ids => ids.length)} of ${name}, ${stayed.map(ids => ids.length)} have stayed`)
+  }
+
+  /** The IDs of the tasks whose slot has not recovered from a crash. */
+  #justRestarted({ facts, node }: ServiceHost, name: string): Set<string> {
+    const tasks = facts.tasks.filter(task => task.service === name)
+    const service = facts.services.find(({ id }) => id === name)!
+    const slots = new Set(restartingSlots(service, tasks, this.#world.wallMs(node)).map(({ slot }) => slot))
+    return new Set(tasks.filter(({ slot }) => slots.has(slot)).map(({ id }) => id))
   }
 
   #remove(): void {
