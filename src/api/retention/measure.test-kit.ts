@@ -5,11 +5,12 @@ import { readdirSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
 import { getHeapSpaceStatistics, queryObjects, writeHeapSnapshot } from 'node:v8'
+import { Replica } from '../../cluster/tables/replica.ts'
 import { Lab } from './lab.test-kit.ts'
 import { OPERATIONS, SET_UP } from './operations.test-kit.ts'
 
 export type Usage = Awaited<ReturnType<typeof usage>>
-export type Measurement = Readonly<{ retained: Usage; streamed: string[] }>
+export type Measurement = Readonly<{ retained: Usage; formerTables: number; streamed: string[] }>
 
 /** Longer than request timeouts and the address reuse delay. */
 const SETTLE_MS = 130_000
@@ -73,10 +74,19 @@ function countRows() {
   return { rows: all.length - tombstones, tombstones }
 }
 
+/** The copies of the tables that nodes keep of a cluster that they have left. */
+function countFormerTables(): number {
+  const members = [...lab.nodes.values()].filter(({ cluster }) => cluster.view() !== null).length
+  // The query takes seconds, so only operations with a node outside the cluster pay for it.
+  return members === lab.nodes.size ? 0 : queryObjects(Replica) - members
+}
+
 await lab.take([...SET_UP, ...setUp], 0)
 await repeat(Math.ceil(Number(repetitions) / 10)) // loads and compiles the code
 const before = await usage()
 await repeat(Number(repetitions))
 const retained = await usage()
 for (const key of Object.keys(retained) as (keyof Usage)[]) retained[key] -= before[key]
-process.stdout.write(`${JSON.stringify({ retained, streamed: [...lab.streamed] })}\n`, () => process.exit())
+const formerTables = countFormerTables()
+process.stdout.write(`${JSON.stringify({ retained, formerTables, streamed: [...lab.streamed] })}\n`,
+  () => process.exit())

@@ -55,8 +55,9 @@ function exceededBounds(name: string, retained: Usage): string[] {
 
 for (const name of Object.keys(OPERATIONS)) {
   test.serial(`${name}: ${REPETITIONS} repetitions retain only tombstones`, async t => {
-    const { retained, streamed } = await measure(t, name)
+    const { formerTables, retained, streamed } = await measure(t, name)
     t.deepEqual(exceededBounds(name, retained), [])
+    t.is(formerTables, 0)
     t.deepEqual(streamed.filter(line => !abortedRoutes.has(routeOf({ line }))), [],
       'an operation must abort these streams')
   })

@@ -55,8 +55,8 @@ export class Ingress implements HostFeature {
   #isPending = false
   /** Open connections may depend on ports that are not in the rows yet, so none is removed. */
   #isResuming = true
-  /** The cluster that is being left. */
-  #left: ClusterLink | null = null
+  /** The cluster that is being left. A strong reference would keep its tables in memory afterward. */
+  #left: WeakRef<ClusterLink> | null = null
   /** The last `Wanted` that was applied, as JSON. */
   #applied = ''
   #published: readonly Steered[] = []
@@ -134,7 +134,8 @@ export class Ingress implements HostFeature {
 
   /** This node is about to leave its cluster. */
   async leave(): Promise<void> {
-    this.#left = this.#parts.state.link
+    const { link } = this.#parts.state
+    this.#left = link === null ? null : new WeakRef(link)
     await this.#parts.changes.run(() => this.#clear())
   }
 
@@ -170,7 +171,7 @@ export class Ingress implements HostFeature {
   #wanted(): Wanted | null {
     const { plane, state } = this.#parts
     const { link } = state
-    if (link === null || link === this.#left) return null
+    if (link === null || link === this.#left?.deref()) return null
     const network = plane.networksInUse().find(one => one.vni === VNI_INGRESS)
     if (network === undefined || network.scope === 'local') return null
     const lease = link.records.leases.get(leaseKey(network.id, { kind: 'node', node: link.nodeId }))

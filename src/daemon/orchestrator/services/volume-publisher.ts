@@ -25,6 +25,9 @@ const LOST_POLL_MS = 5000
 
 type Parts = Needs<'log' | 'loops' | 'state'>
 
+/** Not a closure of the publisher, which would keep the tables of a former cluster in memory. */
+const ignore = (): void => {}
+
 const mountedBy = ({ mounts }: TaskRecord): string[] =>
   mounts.flatMap(({ source, type }) => (type === 'volume' && source !== undefined ? [source] : []))
 
@@ -96,7 +99,7 @@ export class VolumePublisher {
     })
     this.#ended.addEventListener('abort', () => {
       unwatch()
-      store.onChange = () => {}
+      store.onChange = ignore
     }, { once: true })
   }
 
