@@ -10,6 +10,8 @@ import { README_PAGE } from './readme-page.ts'
 const RETRY_MS = 300_000
 /** `tcpdump -i any` prints the box's own name for the underlay interface. */
 const UNDERLAY = [/^e(?:n\w+|th\d)(?= +(?:In|Out) +IP 192\.168\.56\.)/g, 'eth1'] as const
+/** So does `ip route get` for the interface of the default route. */
+const UPLINK = [/^dev en\w+$/g, 'dev eth0'] as const
 /** The README leaves its ping running, which the course would capture. */
 const README_CLEANUP = 'tapmesh rm -f pinger; tapmesh service rm server; '
   + 'while tapmesh network inspect intro && ! tapmesh network rm intro; do sleep 1; done'
@@ -26,7 +28,7 @@ const machines = vagrantMachines()
 
 let [passed, failed] = [0, 0]
 for (const page of pages) {
-  const varying = [UNDERLAY, ...page.varying ?? []]
+  const varying = [UNDERLAY, UPLINK, ...page.varying ?? []]
   const runner = new ExampleRunner(machines, { ...page, varying, retryMs: RETRY_MS })
   for (const example of examplesOf(readFileSync(page.path, 'utf8'))) {
     if (page.skippedHosts?.test(example.host)) continue
