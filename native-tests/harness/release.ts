@@ -15,12 +15,13 @@ export const FOURTH_RELEASE = '9bc6fe53'
 export const LEVEL_4_RELEASE = 'cd140290'
 export const RELEASE_0_3_0 = '02b0def3'
 export const LEVEL_7_RELEASE = 'f05bce78'
+export const RELEASE_0_4_0 = 'c429ee40'
 export const LEVEL_8_RELEASE = '70b984c0'
 /** The newest one. Only tests that work with any release use it, because each release changes it. */
-export const PREVIOUS_RELEASE = 'c429ee40'
+export const PREVIOUS_RELEASE = 'ac9e6f7c'
 /** Every one of them. */
 export const RELEASES = [RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, LEVEL_4_RELEASE, RELEASE_0_3_0,
-  LEVEL_7_RELEASE, PREVIOUS_RELEASE, LEVEL_8_RELEASE] as const
+  LEVEL_7_RELEASE, RELEASE_0_4_0, LEVEL_8_RELEASE, PREVIOUS_RELEASE] as const
 export type Release = typeof RELEASES[number]
 
 export const hasTimers = (commit: Release): boolean => commit !== RELEASE && commit !== SECOND_RELEASE
