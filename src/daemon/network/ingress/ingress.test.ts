@@ -7,7 +7,7 @@ import { withLoops } from '../../../base/loop.test-kit.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { leaseKey } from '../../../cluster/services/rows.ts'
 import { makeFlowMemory, openFlowMemory, ORPHAN_SECONDS, SHARD_HOLD_SECONDS } from '../../../path/conntrack/memory.ts'
-import { Exclusive } from '../../common/exclusive.ts'
+import { Exclusive, WAITING_MAX } from '../../common/exclusive.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
@@ -45,7 +45,8 @@ function setUp(earlier: number[] = []) {
   const base = { clock, record, log: pino({ level: 'silent' }), config: { timers: { reconcileSeconds: 1 } } }
   const reconciler = new HostReconciler(withLoops({ ...base, kernel }))
   const state = memoryState({ link: { nodeId: 'n1', records } })
-  const ingress = new Ingress({ ...base, plane, state, reconciler, host: kernel, changes: new Exclusive() })
+  const changes = new Exclusive()
+  const ingress = new Ingress({ ...base, plane, state, reconciler, host: kernel, changes })
   ingress.ports.take = ports => ports
   reconciler.add(ingress)
   ingress.start()
@@ -61,7 +62,7 @@ function setUp(earlier: number[] = []) {
     plane.balancing.published.set('web', { service: 'web', ports: ports.map(port => ({ protocol: 'tcp', ...port })) })
     ingress.follow()
   }
-  return { clock, ingress, kernel, plane, publish, release: released.resolve, settle, shard }
+  return { changes, clock, ingress, kernel, plane, publish, release: released.resolve, settle, shard }
 }
 
 test('a port that returns to its first address while the second is being applied ends on the first', async t => {
@@ -106,6 +107,16 @@ test('a stop after leaving the cluster leaves nothing', async t => {
   await settle()
   await ingress.leave()
   await ingress.stop()
+  t.deepEqual(kernel.describe(), before)
+})
+
+test('leaving the cluster removes the ports, even if the queue of commands is full', async t => {
+  const { changes, ingress, kernel, publish, settle } = setUp()
+  const before = kernel.describe()
+  publish({ published: 80 })
+  await settle()
+  const commands = Array.from({ length: WAITING_MAX }, () => changes.run(() => {}))
+  await Promise.all([ingress.leave(), ...commands])
   t.deepEqual(kernel.describe(), before)
 })
 

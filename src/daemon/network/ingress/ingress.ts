@@ -136,7 +136,7 @@ export class Ingress implements HostFeature {
   async leave(): Promise<void> {
     const { link } = this.#parts.state
     this.#left = link === null ? null : new WeakRef(link)
-    await this.#parts.changes.run(() => this.#clear())
+    await this.#parts.changes.runSurely(() => this.#clear())
   }
 
   /** Unless a standby goes on forwarding, the host refuses new connections from now on. */

@@ -526,7 +526,7 @@ export class Cluster {
 
   /** Nobody measures the paths to the other nodes any more. */
   #forgetPaths(): Promise<void> {
-    return this.#host.changes.run(() => setPathMtu(this.#host, null))
+    return this.#host.changes.runSurely(() => setPathMtu(this.#host, null))
   }
 
   /** The cluster has said that it does not know this node, which has `nodeId` there, any more. */

@@ -5,6 +5,7 @@ import { until } from '../../../base/until.test-kit.ts'
 import { isPlaceholder } from '../../../cluster/identity/keyring.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { serviceOf, specOf } from '../../../cluster/services/services.test-kit.ts'
+import { Exclusive, WAITING_MAX } from '../../common/exclusive.ts'
 import { MANAGER, put, putRole } from '../../store/records/records.test-kit.ts'
 import { readMarker } from '../../store/replica/history.ts'
 import { openStore } from '../../store/store.ts'
@@ -145,12 +146,25 @@ test('a node stops its components before its goodbye, and keeps nothing of the c
   mkdirSync(`${directory}/secrets`)
   writeFileSync(`${directory}/voter`, '')
   state.set({ clusterAddresses: {}, advertise6: 'fd00::1', pathMtu: 1400 })
-  host.changes.run = async () => calls.push('forget paths')
+  host.changes.runSurely = async () => calls.push('forget paths')
   life.node.leave = async () => calls.push(`goodbye ${host.ended.aborted} ${state.link}`)
   await cluster.leave(true)
   t.deepEqual(calls, ['leavers', 'goodbye true null', 'leavers', 'release networks', 'forget paths'])
   t.deepEqual([readdirSync(directory), state.clusterAddresses, state.advertise6, cluster.last(), cluster.view()],
     [['has-peers'], null, null, null, null])
+})
+
+test('a node finishes leaving while the queue of commands is full', async t => {
+  const { calls, cluster, host, life } = await startMember(t)
+  const [changes, first] = [new Exclusive(), Promise.withResolvers()]
+  const commands = Array.from({ length: WAITING_MAX }, () => changes.run(() => first.promise))
+  Object.assign(host.changes, { run: change => changes.run(change), runSurely: change => changes.runSurely(change) })
+  life.node.leave = async () => {}
+  const leaving = t.notThrowsAsync(cluster.leave(true))
+  await until(() => calls.includes('release networks'), 'the last step')
+  first.resolve()
+  await Promise.all([leaving, ...commands])
+  t.false(cluster.isMember)
 })
 
 for (const [what, hidden, isAcknowledged] of [['acknowledges', false, true], ['is silent', false, false], ['is down',
